@@ -37,7 +37,7 @@ func (s *brokerService) becomeReady(port *admin.Port, v adminView) {
 	b.metrics.WatchNode(monitor.Node{Dirs: logs, Replicas: s.replicas, Groups: s.coordinators.Groups,
 		Surveyor: port.Surveyor(), Tiers: tiers, Clock: time.Now, MaxTxnTimeout: c.Transactions.MaxTimeout})
 	b.metrics.WatchCluster(s.o.metadata.Image, v.controllerSilence)
-	port.AttachBroker(admin.Node{ID: c.NodeID, FS: b.opts.FS, Dirs: logs, Replicas: s.replicas,
+	port.AttachBroker(admin.Node{ID: c.NodeID, FS: b.opts.FS, Dirs: logs, IndexCache: b.pages, Replicas: s.replicas,
 		Groups: s.coordinators.Groups, Transactions: s.coordinators.Transactions, Image: s.o.metadata.Image,
 		Incidents: s.incidents, Setup: s.setup(), Listeners: s.listenerState,
 		CleanerOff: func() bool { return settings.Cleaner(b.config()).Threads == 0 }, Settings: b.settings.Node,

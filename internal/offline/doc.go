@@ -5,6 +5,7 @@
 //   - rawlog: reads a partition's files as they are, corruption included
 //   - scan: reads a range of a log once, and decodes it on all cores
 //   - mount: exposes the remote segments in a bucket as files of a log directory
+//   - indexstats: measures indexes, and recommends configs for cheaper lookups
 //   - inspect: reads, searches and measures records
 //   - export: writes records to a new partition directory or a Parquet file
 //   - verify: finds corruption and data loss

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/offline/scan"
+	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 )
 
@@ -83,13 +84,13 @@ func (s session) confirmAllOlder(ms int64) error {
 	return errUnsupported
 }
 
-// LargestTimestamp returns the largest timestamp that the leader knows in the log, or -1.
-func (p *Partition) LargestTimestamp(usage *scan.Usage) (int64, error) {
+// LargestTimestamp returns the largest timestamp that the leader knows in the log and its offset, or -1 for both.
+func (p *Partition) LargestTimestamp(usage *scan.Usage) (commitlog.TimestampOffset, error) {
 	found, err := session{p, p.cluster.ctx, usage}.listOffset(maxTimestamp)
 	if errors.Is(err, errUnsupported) {
-		return record.NoTimestamp, nil
+		return commitlog.TimestampOffset{Timestamp: record.NoTimestamp, Offset: -1}, nil
 	}
-	return found.timestamp, err
+	return commitlog.TimestampOffset{Timestamp: found.timestamp, Offset: found.offset}, err
 }
 
 // remoteWaitMs is how long a broker may wait for object storage during a lookup.

@@ -1,7 +1,6 @@
 package logcmd
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -10,16 +9,16 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/internal/human"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/indexstats"
 	"tidemark/internal/offline/target"
 )
 
 const cacheHelp = `Cache shows how much of the files is in the page cache, by file type or, with --files, for
-each file. If an index page is not cached, a lookup has to wait for the disk. The measurement
-does not read the files.
+each file. If an index page is not cached, a lookup has to wait for the disk. Sizes exclude
+preallocated space, and the measurement leaves the page cache as it was.
 
-If less than 90% of a partition's index pages are cached, the partition is read to work out
-which settings would make its indexes smaller, and by how much.
+It reports each partition with less than 90% of its index pages cached, and recommends values
+for index.interval.bytes, segment.index.bytes or segment.bytes where they would help.
 
 Linux reports the cached pages of a file only to its owner and to users with write permission.
 For other files, and on other systems, the result is "unknown".
@@ -49,32 +48,38 @@ func (o *options) cache(args []string, files bool) error {
 	if err != nil {
 		return err
 	}
-	total := map[string]*inspect.KindResidency{}
-	var cold []target.Target
+	var total []indexstats.KindResidency
+	var advice []indexstats.Advice
 	err = o.eachPartition(targets, func(t target.Target) error {
-		r, err := o.residency(t, files)
-		if err == nil && addResidency(total, r) {
-			cold = append(cold, t)
+		r, err := o.residency(t, settings, files)
+		if advice = append(advice, r.Advice...); total == nil {
+			total = r.Kinds
+			return err
+		}
+		for i, k := range r.Kinds {
+			total[i].Merge(k)
 		}
 		return err
 	})
-	if o.json || len(total) == 0 {
+	if o.json {
 		return err
 	}
-	for _, kind := range []string{"index", "timeindex", "txnindex", "log"} {
-		if k := total[kind]; k != nil && k.Files > 0 {
-			fmt.Fprintf(o.env.Stdout, "%-9s  %12s  %10s  %s\n",
-				kind, numFmt.Count(k.Files, "file ", "files"),
-				human.FormatBytes(k.Bytes), residencyText(*k))
+	for _, k := range total {
+		if k.Files > 0 {
+			fmt.Fprintf(o.env.Stdout, "%-9s  %12s  %10s  %s\n", k.Kind, numFmt.Count(k.Files, "file ", "files"),
+				human.FormatBytes(k.Bytes), residencyText(k))
 		}
 	}
-	return errors.Join(err, o.printAdvice(cold, settings))
+	for _, a := range advice {
+		fmt.Fprintf(o.env.Stdout, "%s\n  %s\n", a.Problem, a.Fix)
+	}
+	return err
 }
 
 // residency measures a partition's files. With --files or --json it prints each file at once, to save memory.
-func (o *options) residency(t target.Target, files bool) (*inspect.Residency, error) {
+func (o *options) residency(t target.Target, settings *target.Settings, files bool) (residencyTail, error) {
 	if !o.json {
-		return inspect.CacheResidency(o.fs, t, func(f inspect.FileResidency) error {
+		return o.measureCache(t, settings, func(f indexstats.FileResidency) error {
 			if !files {
 				return nil
 			}
@@ -82,14 +87,31 @@ func (o *options) residency(t target.Target, files bool) (*inspect.Residency, er
 		})
 	}
 	line := startLine(o.env.Stdout, residencyHead{"residency", t.Topic, t.Partition, t.Dir}, "files")
-	r, err := inspect.CacheResidency(o.fs, t, func(f inspect.FileResidency) error { return line.element(f) })
+	r, err := o.measureCache(t, settings, func(f indexstats.FileResidency) error { return line.element(f) })
 	if err != nil {
-		return nil, line.fail(err)
+		return r, line.fail(err)
 	}
-	return r, line.end(o.withOmitted(residencyTail{r.Kinds}, t.Topic, t.Dir))
+	return r, line.end(o.withOmitted(r, t.Topic, t.Dir))
 }
 
-// residencyHead and residencyTail are the fields of an [inspect.Residency] before and after the list of files.
+func (o *options) measureCache(t target.Target, settings *target.Settings, visit func(indexstats.FileResidency) error,
+) (residencyTail, error) {
+	r, err := indexstats.CacheResidency(o.fs, t, visit)
+	if err != nil {
+		return residencyTail{}, err
+	}
+	if t.IsMetadata() { // topic configs do not apply to it
+		return residencyTail{Kinds: r.Kinds}, nil
+	}
+	stats, err := indexstats.Measure(o.fs, t, indexstats.Config(o.fs, t, settings))
+	if err != nil {
+		return residencyTail{}, err
+	}
+	stats.SetResidency(r.Indexes())
+	return residencyTail{r.Kinds, stats.Advice(t.Name(), settings.OnlyTidemarkServes(t))}, nil
+}
+
+// residencyHead and residencyTail are the fields of the JSON object before and after the list of files.
 type residencyHead struct {
 	Type      string `json:"type"`
 	Topic     string `json:"topic"`
@@ -98,30 +120,11 @@ type residencyHead struct {
 }
 
 type residencyTail struct {
-	Kinds []inspect.KindResidency `json:"kinds"`
+	Kinds  []indexstats.KindResidency `json:"kinds"`
+	Advice []indexstats.Advice        `json:"advice,omitempty"`
 }
 
-// addResidency adds a partition to the totals, and reports whether its indexes are below [inspect.ResidencyGoal].
-func addResidency(total map[string]*inspect.KindResidency, r *inspect.Residency) (cold bool) {
-	for _, k := range r.Kinds {
-		sum := total[k.Kind]
-		if sum == nil {
-			sum = &inspect.KindResidency{Kind: k.Kind}
-			total[k.Kind] = sum
-		}
-		sum.Files += k.Files
-		sum.Bytes += k.Bytes
-		sum.Pages += k.Pages
-		sum.Resident += k.Resident
-		sum.Unknown += k.Unknown
-		if k.Kind != "log" && k.Pages > 0 && k.Percent() < inspect.ResidencyGoal {
-			cold = true
-		}
-	}
-	return cold
-}
-
-func residencyText(k inspect.KindResidency) string {
+func residencyText(k indexstats.KindResidency) string {
 	text := "unknown"
 	if k.Pages > 0 {
 		text = fmt.Sprintf("%.1f%% resident", k.Percent())
@@ -134,7 +137,7 @@ func residencyText(k inspect.KindResidency) string {
 	return text
 }
 
-func printFileResidency(w io.Writer, t target.Target, f inspect.FileResidency) (err error) {
+func printFileResidency(w io.Writer, t target.Target, f indexstats.FileResidency) (err error) {
 	name := filepath.Join(filepath.Base(t.Dir), filepath.Base(f.File))
 	switch {
 	case f.Resident < 0:
@@ -155,25 +158,4 @@ func strip(parts []int8) string {
 		b.WriteRune([]rune(" ░▒▓█")[(int(p)+24)/25])
 	}
 	return b.String()
-}
-
-func (o *options) printAdvice(cold []target.Target, settings *target.Settings) error {
-	if len(cold) == 0 {
-		return nil
-	}
-	bar := o.startProgress("cache", cold)
-	defer bar.end()
-	for _, t := range cold {
-		s, err := inspect.ComputeStatistics(o.fs, t, settings, o.env.Now(), bar.add)
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(o.env.Stdout, "%s: less than %d%% of its index pages are resident\n", t.Name(), inspect.ResidencyGoal)
-		for _, a := range inspect.CacheAdvice(s) {
-			fmt.Fprintf(o.env.Stdout, "  %s: indexes of %s instead of %s; %s\n", a.Setting,
-				human.FormatBytes(a.IndexBytes),
-				human.FormatBytes(a.Now), a.Cost)
-		}
-	}
-	return nil
 }

@@ -28,7 +28,8 @@ standard error. These formats are accepted:
   now, "2h ago", -2h, now-2h, PT2H
   1796040000000 (milliseconds since 1970), @1796040000 (seconds)
   earliest, latest    the first and the last record
-  max                 the first record with the largest timestamp
+  max                 the first record with the largest timestamp; if that was deleted,
+                      find says so and searches the remaining records
 
 With --nearest, it finds the record with the smallest timestamp at or after --time instead.
 The result differs if timestamps are out of order. This reads the rest of the log.
@@ -206,6 +207,10 @@ func (o *options) printFound(f *inspect.FindResult, zone *time.Location) {
 			human.FormatTime(f.Largest, zone))
 	default:
 		fmt.Fprintf(w, "none  (the log holds offsets %d to %d)\n", f.Start, f.End-1)
+	}
+	if d := f.Deleted; d != nil {
+		fmt.Fprintf(w, "  the record with the largest timestamp was deleted: offset %d at %s is below the log start "+
+			"offset %d\n", d.Offset, human.FormatTime(d.Timestamp, zone), f.Start)
 	}
 	if f.Corruption != "" {
 		fmt.Fprintln(w, "  corruption:", f.Corruption)

@@ -88,7 +88,7 @@ func TestTimeIndexGapsAreExplained(t *testing.T) {
 				t.Fatal(err)
 			}
 			expect(find, "Kafka has no timestamp summaries", true)
-			expect("stats --topic t", "long scans under Kafka", true)
+			expect("stats --topic t", "Kafka's timestamp lookups scan about 7", true)
 		})
 	}
 }

@@ -39,9 +39,9 @@ With --json, each line of output is one JSON object with a field "type". Offsets
 timestamps are numbers (timestamps in ms since 1970, -1 for none). Later versions may add
 fields but never rename them. Diagnostic messages go to standard error.
 
-Topic configs (index.interval.bytes, retention.ms, …) are read from the metadata log in the
-log directory. If there is no metadata log, pass them with --set, or pass the broker's
-settings with --config. Otherwise Kafka's defaults apply.
+Topic configs (index.interval.bytes, retention.ms, …) and dynamic broker configs are read from
+the metadata log in the log directory. Pass the broker's static settings with --config, and
+override topic configs with --set. Otherwise Kafka's defaults apply.
 
 A directory or bucket may hold only part of a topic. A command then lists the omitted
 partitions and offsets on standard error and in the JSON field "omitted".

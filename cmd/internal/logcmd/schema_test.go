@@ -68,7 +68,8 @@ func namesIn(v any, names map[string]bool) {
 var rarelySeen = []string{"unknownBecause", "error", "mark", "damage", "kept", "max", "severity", "count", "base64",
 	"tiered", "decodedKey", "decodedValue", "record", "fields", "zooKeeperMode",
 	"remote", "remoteSegmentCount", "remoteSizeBytes", "store", "requests", "bytes", "listingRequests", "listingBytes",
-	"summary", "blocks", "blocksScanned", "blockPosition"}
+	"summary", "blocks", "blocksScanned", "blockPosition", "deleted", "advice", "cause", "problem", "fix", "configs",
+	"minor"}
 
 // TestLogSchema checks that the commands write exactly the documented fields.
 func TestLogSchema(t *testing.T) {

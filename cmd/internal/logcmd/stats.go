@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/internal/human"
+	"tidemark/internal/offline/indexstats"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/target"
 )
@@ -20,6 +21,7 @@ const statsHelp = `Stats reads the logs in full to show why lookups are fast or 
   lookups     how many bytes a lookup scans, over all offsets and over all records that a
               timestamp lookup can find (records newer than all before them). The figures
               are Kafka's; Tidemark uses the timestamp summary to avoid long scans by time
+  advice      which configs would shorten the scans or shrink the indexes
   timestamps  out-of-order records (how many, the worst and where), records that raise the
               largest timestamp, timestamps in the future, and timestamps that look like
               seconds or microseconds instead of milliseconds
@@ -93,9 +95,7 @@ func printStats(w io.Writer, s *inspect.Statistics, zone *time.Location) {
 	}
 	printScan(w, "by offset", s.ScanByOffset)
 	printScan(w, "by time without a summary", s.ScanByTime)
-	if s.Batches > 0 {
-		fmt.Fprintf(w, "              %s\n", scanVerdict(s))
-	}
+	printVerdict(w, s)
 	t := s.Timestamps
 	fmt.Fprintf(w, "  timestamps  first %s, smallest %s, largest %s\n", human.FormatTime(t.First, zone),
 		human.FormatTime(t.Smallest, zone), human.FormatTime(t.Largest, zone))
@@ -117,29 +117,22 @@ func printStats(w io.Writer, s *inspect.Statistics, zone *time.Location) {
 	printOutlier(w, "apparently in microseconds or nanoseconds", t.Microseconds, zone)
 }
 
-const summariesText = "Tidemark uses timestamp summaries and reads at most about 64 KiB and one batch"
-
-// scanVerdict reports whether lookups need long scans, and the likely cause.
-func scanVerdict(s *inspect.Statistics) string {
-	const short = 256 << 10 // about what a disk reads ahead anyway
-	const longGap = 8 << 20 // a fast producer writes megabytes within one millisecond
-	scan, batch := max(s.ScanByOffset.P99, s.ScanByTime.P99, s.ScanByTime.Mean), s.LogBytes/s.Batches
-	if s.ScanByTime.Max > s.AnswerBatches.Max+longGap { // one batch may be the result of most lookups
-		scan = s.ScanByTime.Max
+// printVerdict prints the advice for a partition, or why it needs none.
+func printVerdict(w io.Writer, s *inspect.Statistics) {
+	const indent = "              "
+	for _, a := range s.Advice {
+		fmt.Fprintf(w, "  advice      %s\n%s%s\n", a.Problem, indent, a.Fix)
 	}
 	switch {
-	case scan <= short:
-		return "fine: the scans are short"
-	case scan <= 4*batch:
-		return "long scans: batches have " + human.FormatBytes(batch) + " on average; lower the producers' batch.size"
-	case s.ScanByOffset.P99 > short:
-		return "long scans: the offset index is sparse; run tidemark log verify, or lower index.interval.bytes"
-	case s.AnswerBatches.P99 > short:
-		return "long scans: a few batches have up to " + human.FormatBytes(s.AnswerBatches.Max) + "; check the producers"
-	case s.OnlyTidemark:
-		return "fine: " + summariesText
+	case len(s.Advice) > 0 || s.Batches == 0:
+	case s.OnlyTidemark && s.Indexes.HasTimeGaps():
+		fmt.Fprintln(w, indent+"fine: Tidemark uses timestamp summaries and reads at most about 64 KiB and one batch")
+	case max(s.ScanByOffset.P99, s.ScanByTime.P99) < indexstats.LongScan:
+		fmt.Fprintln(w, indent+"fine: the scans are short")
+	default:
+		fmt.Fprintf(w, "%snothing to change; the batches that lookups find have up to %s\n", indent,
+			human.FormatBytes(s.AnswerBatches.Max))
 	}
-	return "long scans under Kafka: the largest timestamp rarely rises; check the producers. " + summariesText
 }
 
 func printScan(w io.Writer, what string, d inspect.Distribution) {

@@ -7,6 +7,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/observe/survey"
 	"tidemark/internal/serve/incident"
+	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/logdir"
 	"tidemark/vfs"
 )
@@ -16,6 +17,7 @@ type Node struct {
 	ID           int32
 	FS           vfs.FS
 	Dirs         *logdir.Manager
+	IndexCache   *index.Cache
 	Replicas     *replica.Manager
 	Groups       *coordinator.Groups
 	Transactions *coordinator.Transactions

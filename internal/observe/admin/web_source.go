@@ -25,7 +25,7 @@ func (s *webSource) Partitions(topic string) (out []web.Partition) {
 			continue
 		}
 		one := web.Partition{Topic: topic, ID: p.ID, HighWatermark: p.HighWatermark(),
-			OnlyTidemark: image.OnlyTidemarkServes(p.Name())}
+			OnlyTidemark: image.OnlyTidemarkServes(p.Name()), IndexCache: s.node().IndexCache}
 		switch log, err := p.Log(); {
 		case err != nil:
 			one.Offline = err

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/indexstats"
 )
 
 // cacheChart draws the page cache residency: a row for each kind of file, and a cell for each file or part of a file.
@@ -17,7 +17,7 @@ func (p *partitionReport) cacheChart() *drawing {
 		y := coordinate(i * row)
 		d.text(0, y+15, "label", "start", kind)
 		files := slices.DeleteFunc(slices.Clone(p.Residency.Files),
-			func(f inspect.FileResidency) bool { return f.Kind != kind || f.Pages == 0 })
+			func(f indexstats.FileResidency) bool { return f.Kind != kind || f.Pages == 0 })
 		d.text(halfWidth, y+15, "label", "end", percentText(sum))
 		cells := heatCells(files)
 		if len(cells) == 0 {
@@ -31,7 +31,7 @@ func (p *partitionReport) cacheChart() *drawing {
 	return d
 }
 
-func percentText(k inspect.KindResidency) string {
+func percentText(k indexstats.KindResidency) string {
 	switch {
 	case k.Files == k.Unknown && k.Files > 0:
 		return "unknown"
@@ -48,12 +48,12 @@ const maxCells = 256
 
 // fileSample keeps an evenly spread sample of at most maxCells files of each kind.
 type fileSample struct {
-	kept         []inspect.FileResidency
+	kept         []indexstats.FileResidency
 	first        int // index in kept at which the current kind starts
 	seen, stride int
 }
 
-func (s *fileSample) add(f inspect.FileResidency) error {
+func (s *fileSample) add(f indexstats.FileResidency) error {
 	if n := len(s.kept); n == 0 || s.kept[n-1].Kind != f.Kind {
 		s.first, s.seen, s.stride = n, 0, 1
 	}
@@ -72,7 +72,7 @@ func (s *fileSample) add(f inspect.FileResidency) error {
 	return nil
 }
 
-func heatCells(files []inspect.FileResidency) (out []heatCell) {
+func heatCells(files []indexstats.FileResidency) (out []heatCell) {
 	for _, f := range files {
 		name := filepath.Base(f.File)
 		if f.Resident < 0 {

@@ -16,6 +16,7 @@ import (
 
 	"tidemark/internal/human"
 	"tidemark/internal/observe/web"
+	"tidemark/internal/offline/indexstats"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/offline/verify"
@@ -57,7 +58,7 @@ func (r *report) time(ms int64) string { return human.FormatTime(ms, r.zone) }
 type partitionReport struct {
 	Target    target.Target
 	Stats     *inspect.Statistics
-	Residency *inspect.Residency
+	Residency *indexstats.Residency
 	Findings  int
 	report    *report
 
@@ -81,6 +82,13 @@ func Write(ctx context.Context, fsys vfs.FS, targets []target.Target, o Options,
 		if t.LinkError() != nil {
 			return t.LinkError()
 		}
+		var files fileSample
+		residency, err := indexstats.CacheResidency(fsys, t, files.add) // before the report's own reads fill the cache
+		if err != nil {
+			return err
+		}
+		residency.Files = files.kept
+		r.Partitions = append(r.Partitions, &partitionReport{Target: t, report: r, Residency: residency})
 	}
 	s := &source{fs: fsys, o: o, report: r}
 	s.diagnose(ctx, targets) // runs before the statistics are held in memory, to lower peak usage
@@ -104,14 +112,14 @@ func Write(ctx context.Context, fsys vfs.FS, targets []target.Target, o Options,
 	}
 	r.Findings = r.Findings[:min(len(r.Findings), maxListed)]
 	r.Summary, r.More = summary, summary.Found()-int64(len(r.Findings))
-	for _, t := range targets {
-		p := &partitionReport{Target: t, report: r, Findings: found[t.Topic+" "+itoa(int64(t.Partition))]}
+	for _, p := range r.Partitions {
+		t := p.Target
+		p.Findings = found[t.Topic+" "+itoa(int64(t.Partition))]
 		if p.Stats, err = inspect.ComputeStatistics(fsys, t, o.Settings, o.Now, nil); err != nil {
 			return err
 		}
 		r.LogBytes += p.Stats.LogBytes
 		r.IndexBytes += p.Stats.IndexBytes
-		r.Partitions = append(r.Partitions, p)
 	}
 	r.Drawn = slices.DeleteFunc(slices.Clone(r.Partitions), func(p *partitionReport) bool { return p.Stats.Batches == 0 })
 	slices.SortStableFunc(r.Drawn, func(a, b *partitionReport) int {
@@ -120,11 +128,6 @@ func Write(ctx context.Context, fsys vfs.FS, targets []target.Target, o Options,
 	r.Drawn = r.Drawn[:min(len(r.Drawn), max(o.MaxPartitions, 0))]
 	for i, p := range r.Drawn {
 		p.anchor = "partition-" + itoa(int64(i))
-		var files fileSample
-		if p.Residency, err = inspect.CacheResidency(fsys, p.Target, files.add); err != nil {
-			return err
-		}
-		p.Residency.Files = files.kept
 	}
 	s.readGroups(targets)
 	return r.write(ctx, s, w)

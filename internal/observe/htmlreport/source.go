@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/observe/web"
 	"tidemark/internal/observe/why"
+	"tidemark/internal/offline/indexstats"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/target"
 	"tidemark/vfs"
@@ -93,7 +94,8 @@ func (s *source) openLog(p *partitionReport) error {
 		return err
 	}
 	t, retention := p.Target, p.Stats.Retention
-	cfg, _ := s.o.Settings.Topic(t)
+	cfg, indexes := indexstats.Config(s.fs, t, s.o.Settings), p.Stats.Indexes
+	indexes.SetResidency(p.Residency.Indexes())
 	cfg.RetentionMs, cfg.RetentionBytes = retention.RetentionMs, retention.RetentionBytes
 	log, err := target.OpenLog(s.fs, t, cfg)
 	if err != nil {
@@ -101,7 +103,7 @@ func (s *source) openLog(p *partitionReport) error {
 	}
 	s.open = append(s.open, p)
 	p.shown = web.Partition{Topic: t.Topic, ID: t.Partition, Log: log, HighWatermark: log.EndOffset(),
-		OnlyTidemark: p.Stats.OnlyTidemark, Corrupt: map[int64]bool{}}
+		OnlyTidemark: p.Stats.OnlyTidemark, Corrupt: map[int64]bool{}, Indexes: &indexes}
 	maps.Copy(p.shown.Corrupt, s.report.corrupt[filepath.Clean(t.Dir)])
 	if retention.Assumed {
 		p.shown.RetentionNote = assumedNote

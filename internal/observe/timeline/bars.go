@@ -3,6 +3,8 @@ package timeline
 import (
 	"context"
 	"sort"
+
+	"tidemark/internal/offline/indexstats"
 )
 
 // Bar counts what was written in [From, To). The JSON names are output of "tidemark log histogram".
@@ -207,7 +209,7 @@ func (x *indexes) stall(i int) (from, to int64) {
 		return 0, 0
 	}
 	last := x.offsetEntry(end - 1)
-	if after.Timestamp-earlier.Timestamp < Second && last.Pos-x.offsetEntry(first).Pos < longTimeScan {
+	if after.Timestamp-earlier.Timestamp < Second && last.Pos-x.offsetEntry(first).Pos < indexstats.LongTimeGap {
 		return 0, 0 // a fast producer gives many batches the same millisecond
 	}
 	return before.Offset + 1, last.Offset + 1

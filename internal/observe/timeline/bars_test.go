@@ -161,7 +161,7 @@ func TestBarsOfKafkasIndexes(t *testing.T) {
 		if len(times) > 0 {
 			compareWithScan(t, barsOf(t, l, slices.Min(times), slices.Max(times)+1, 96), scanWhole(t, l))
 		}
-		if len(times) > 0 && int64(len(times)) == l.End-l.Start && MeasureIndexes([]*Log{l}, today).NoTimestamps == 0 {
+		if len(times) > 0 && int64(len(times)) == l.End-l.Start && l.IndexStats(today).NoTimestamps == 0 {
 			compare(t, barsOf(t, l, slices.Min(times), slices.Max(times)+1, 96), times)
 			checked++
 		}
@@ -191,7 +191,7 @@ func TestDisorder(t *testing.T) {
 			t.Errorf("%+v: the bounds leave out records that follow the one in the future", b)
 		}
 	}
-	if MeasureIndexes([]*Log{l}, began+Hour).Future != 1 ||
+	if l.IndexStats(began+Hour).Future != 1 ||
 		!slices.ContainsFunc(l.Placed, func(s Segment) bool { return s.GoesBack }) {
 		t.Error("the future record was not noticed")
 	}

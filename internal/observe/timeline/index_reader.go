@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sort"
 
+	"tidemark/internal/offline/indexstats"
+	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
@@ -37,6 +39,7 @@ func (r *indexReader) openMemory(data []byte, width int) {
 	r.file, r.width, r.block, r.err = memoryFile{bytes.NewReader(data)}, width, -1, nil
 }
 
+// size omits the hole at the end of a preallocated file.
 func (r *indexReader) size() (int64, error) {
 	if held, ok := r.file.(memoryFile); ok {
 		return held.Size(), nil
@@ -45,7 +48,7 @@ func (r *indexReader) size() (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return info.Size(), nil
+	return rawlog.DataEnd(r.file.(vfs.File), info.Size()), nil
 }
 
 func (r *indexReader) open(fsys vfs.FS, name string, width int) {
@@ -112,6 +115,11 @@ func (x *indexes) open(l *Log, s *Segment) {
 	}
 	x.offsets.open(l.FS(), l.path(s.BaseOffset, layout.OffsetIndex), index.OffsetEntrySize)
 	x.times.open(l.FS(), l.path(s.BaseOffset, layout.TimeIndex), index.TimeEntrySize)
+	for _, file := range []indexFile{x.offsets.file, x.times.file} {
+		if file != nil && s.NextOffset == l.End { // read-ahead would load the padding of the active indexes
+			rawlog.DisableReadAhead(file.(vfs.File))
+		}
+	}
 }
 
 func (x *indexes) close() error { return errors.Join(x.offsets.close(), x.times.close()) }
@@ -153,7 +161,7 @@ func (x *indexes) around(i int) (before, after index.TimeEntry) {
 // read only a few entries, it bisects the time index, choosing the half with more offsets per entry. That finds an
 // unusually long range, though not always the longest.
 func (x *indexes) timeGap() int64 {
-	if int64(x.OffsetEntries-x.TimeEntries)*x.byOffset() < longScan {
+	if int64(x.OffsetEntries-x.TimeEntries)*x.byOffset() < indexstats.LongScan {
 		return 0 // time advanced at nearly every entry of the offset index
 	}
 	// Gap i is between entries i-1 and i.

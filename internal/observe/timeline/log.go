@@ -8,10 +8,9 @@ import (
 
 	"tidemark/internal/base/locks"
 	"tidemark/internal/human"
-	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/indexstats"
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 )
 
@@ -27,7 +26,7 @@ type Log struct {
 	// RemoteErr says why the remote part is unknown. The Log then begins at the first local segment.
 	RemoteErr error
 
-	cached float64 // fraction of the index pages in the page cache; -1 if unknown
+	cached indexstats.KindResidency // of a sample of the indexes
 
 	source scan.Source // see FromSource
 }
@@ -51,10 +50,6 @@ type Segment struct {
 
 // skewMs is how far timestamps may be out of order because of normal producer clock skew and buffering.
 const skewMs = 5000
-
-func (s *Segment) indexBytes() int64 {
-	return int64(s.OffsetEntries*index.OffsetEntrySize + s.TimeEntries*index.TimeEntrySize)
-}
 
 // Extent returns From and To. Timestamps in the future are replaced by bounds from the adjacent segments.
 func (s *Segment) Extent(nowMs int64) (from, to int64) {
@@ -118,7 +113,7 @@ func (c *Cache) OpenTiers(ctx context.Context, r *commitlog.Reader, tiers commit
 	}
 	l.Placed, l.End = make([]Segment, len(outline)), outline[len(outline)-1].NextOffset
 	l.Start = min(max(l.StartOffset(), outline[0].BaseOffset), l.End)
-	l.cached = l.indexResidency(outline[:len(outline)-1]) // first, because reading the indexes changes it
+	l.cached = l.indexResidency(outline) // first, because reading the indexes changes it
 	old, x := c.get(r), new(indexes)
 	for i, o := range outline {
 		if l.Bytes += o.SizeBytes; o.Remote {
@@ -224,35 +219,10 @@ func (l *Log) TimeRange(nowMs int64) (from, to int64, err error) {
 	return from, to, err
 }
 
-// sampledSegments limits the segments whose indexes are looked up in the page cache.
-const sampledSegments = 16
-
-// indexResidency estimates the fraction of index pages in the page cache. It excludes the active segment, whose
-// preallocated index files are mostly sparse.
-func (l *Log) indexResidency(inactive []commitlog.SegmentOutline) float64 {
-	var cached, total float64
-	for len(inactive) > 0 && inactive[0].Remote {
-		inactive = inactive[1:]
-	}
-	n := min(len(inactive), sampledSegments)
-	for i := range n {
-		s := inactive[(2*i+1)*len(inactive)/(2*n)]
-		for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex} {
-			if share := inspect.SampleResidency(l.FS(), l.path(s.BaseOffset, suffix), s.SizeBytes); share >= 0 {
-				cached, total = cached+share*float64(s.SizeBytes), total+float64(s.SizeBytes)
-			}
-		}
-	}
-	if total == 0 {
-		return -1
-	}
-	return cached / total
-}
-
 // Residency estimates the fraction of a segment's log that is in the page cache. It returns -1 if that is unknown.
 func (l *Log) Residency(s *Segment) float64 {
 	if s.Remote {
 		return -1
 	}
-	return inspect.SampleResidency(l.FS(), l.path(s.BaseOffset, layout.Log), s.SizeBytes)
+	return indexstats.SampleResidency(l.FS(), l.path(s.BaseOffset, layout.Log), s.SizeBytes)
 }

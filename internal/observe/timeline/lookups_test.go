@@ -1,6 +1,7 @@
 package timeline
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -9,27 +10,6 @@ import (
 	"tidemark/record"
 	"tidemark/test/harness/must"
 )
-
-func TestAdvice(t *testing.T) {
-	for want, change := range map[string]func(*IndexStats){
-		"":                                    func(*IndexStats) {},
-		"missing in 2":                        func(m *IndexStats) { m.Missing = 2 },
-		"empty in 1":                          func(m *IndexStats) { m.NoTimestamps = 1 },
-		"in the future":                       func(m *IndexStats) { m.Future = 1 },
-		"scan about 64.0 MiB":                 func(m *IndexStats) { m.ByTime = 64 << 20 },
-		"from 4194304 to 4096":                func(m *IndexStats) { m.ByOffset, m.Interval = 4<<20, 4<<20 },
-		"read 64 times less":                  func(m *IndexStats) { m.ByOffset = 4 << 20 },
-		"from 200.0 MiB to about 5.0 MiB":     func(m *IndexStats) { m.IndexBytes, m.Interval = 200<<20, 1 },
-		"leave 2.5 MiB more memory":           func(m *IndexStats) { m.Cached = 0.5 },
-		"raise index.interval.bytes to 16384": func(m *IndexStats) { m.Cached = 0.25 },
-	} {
-		m := IndexStats{LogBytes: 1 << 30, IndexBytes: 5 << 20, ByOffset: 4200, ByTime: 4200, Cached: 1, Interval: 4096}
-		change(&m)
-		if got := m.Advice(false); len(got) != min(len(want), 1) || !strings.Contains(strings.Join(got, ""), want) {
-			t.Errorf("%q, want %q", got, want)
-		}
-	}
-}
 
 func TestAdviceUsesTheWorstStretch(t *testing.T) {
 	const replayed = 300 // records of 32 KiB
@@ -59,13 +39,13 @@ func TestAdviceUsesTheWorstStretch(t *testing.T) {
 			must.Succeed(t, log.Roll())
 		}
 		add(c.after, Minute)
-		m := MeasureIndexes([]*Log{placed(t, &log.Reader)}, today)
-		if advice := m.Advice(true); advice != nil {
-			t.Errorf("%s, without Kafka: %q", name, advice)
+		m := placed(t, &log.Reader).IndexStats(today)
+		if advice := m.Advice("t", true); advice != nil {
+			t.Errorf("%s, without Kafka: %v", name, advice)
 		}
-		advice := strings.Join(m.Advice(false), " ")
+		advice := fmt.Sprint(m.Advice("t", false))
 		if strings.Contains(advice, "scan about 9.4 MiB in segment 0 of t-0") != (c.replay > 0) ||
-			c.replay == 0 && advice != "" {
+			c.replay == 0 && advice != "[]" {
 			t.Errorf("%s: %q", name, advice)
 		}
 	}
@@ -74,8 +54,8 @@ func TestAdviceUsesTheWorstStretch(t *testing.T) {
 func TestAdviceUsesTheSparsestIndex(t *testing.T) {
 	l := placed(t, &write(t, steady(3000, Second), 2).Reader)
 	l.Placed[0].SizeBytes, l.Placed[0].OffsetEntries, l.Placed[0].TimeEntries = 8<<20, 1, 1
-	if m := MeasureIndexes([]*Log{l}, today); m.ByOffset != 4<<20 || len(m.Advice(true)) != 1 {
-		t.Errorf("%d bytes per entry: %q", m.ByOffset, m.Advice(true))
+	if m := l.IndexStats(today); m.ByOffset != 4<<20 || len(m.Advice("t", true)) != 1 {
+		t.Errorf("%d bytes per entry: %v", m.ByOffset, m.Advice("t", true))
 	}
 }
 

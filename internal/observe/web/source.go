@@ -4,7 +4,9 @@ import (
 	"context"
 
 	"tidemark/internal/observe/survey"
+	"tidemark/internal/offline/indexstats"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/index"
 )
 
 // Source provides the logs of a running node or a log directory.
@@ -34,6 +36,10 @@ type Partition struct {
 	OnlyTidemark bool
 	// Corrupt holds the base offsets of the corrupt segments, for a [StaticReport] whose logs were verified.
 	Corrupt map[int64]bool
+	// Indexes is set for a [StaticReport], which measures the page cache before it reads the logs.
+	Indexes *indexstats.Stats
+	// IndexCache is the cache that all partitions of a running broker share.
+	IndexCache *index.Cache
 	// RetentionNote qualifies what the page says about retention.
 	RetentionNote string
 	// Task returns the upload state, which only a leader knows. It is nil for a log that is not tiered.

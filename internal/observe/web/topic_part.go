@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tidemark/internal/observe/timeline"
+	"tidemark/internal/offline/indexstats"
 	"tidemark/internal/storage/commitlog"
 )
 
@@ -18,7 +19,8 @@ type topicPart struct {
 	Exact      bool // the bars count records
 	Bars       []timeline.Bar
 	Marks      []segmentMarks // by bar
-	Indexes    timeline.IndexStats
+	Indexes    indexstats.Stats
+	IndexCache cacheCounts
 	Tiering    tieringPanel
 }
 
@@ -30,6 +32,8 @@ type partitionFacts struct {
 	Last              int64 // the newest timestamp that is not in the future, or unset
 	OnlyTidemark      bool
 	MetadataOnly      bool `json:",omitempty"` // some remote segments are drawn without their indexes
+	// DeletedMax is the record with the largest timestamp, if it is below the log start offset.
+	DeletedMax *commitlog.TimestampOffset `json:",omitempty"`
 
 	Policy                      commitlog.CleanupPolicy
 	RetentionMs, RetentionBytes int64
@@ -55,7 +59,7 @@ func (v *view) describeLoaded(ctx context.Context, rows []int32) (part topicPart
 		part.Bars, part.Marks = v.bars, v.segmentMarks()
 	}
 	part.Extent, part.Exact, part.Problems = v.extent, v.exact, atMost(v.problems, maxRows)
-	part.Indexes, part.Tiering = timeline.MeasureIndexes(v.timelines(), v.now.UnixMilli()), v.describeTiers()
+	part.Indexes, part.IndexCache, part.Tiering = v.measureIndexes(), v.indexCacheCounts(), v.describeTiers()
 	if !v.inReport() {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, transactionsTimeout)
@@ -68,6 +72,9 @@ func (v *view) describeLoaded(ctx context.Context, rows []int32) (part topicPart
 			Policy: cfg.CleanupPolicy, RetentionMs: cfg.RetentionMs, RetentionBytes: cfg.RetentionBytes,
 			RetentionNote: p.RetentionNote, Deletion: log.NextDeletion(cfg, p.HighWatermark, v.now.UnixMilli()),
 			HasRow: v.bars != nil && slices.Contains(rows, p.ID), Stable: v.stableOffset(ctx, p)}
+		if deleted, ok := log.DeletedMaxTimestamp(); ok {
+			facts.DeletedMax = &deleted
+		}
 		if facts.HasRow {
 			facts.Blocks, facts.LargestSegment = v.blocks(p, maxBlocks/len(rows))
 		}
@@ -83,12 +90,13 @@ func (v *view) describeLoaded(ctx context.Context, rows []int32) (part topicPart
 // combine replaces the view's figures with the sum of parts, which have different partitions and the view's bars.
 func (v *view) combine(parts []topicPart) {
 	bars := emptyBars(v.bars)
-	v.extent, v.problems, v.indexes = emptyExtent, nil, timeline.IndexStats{Cached: -1}
+	v.extent, v.problems, v.indexes = emptyExtent, nil, indexstats.Stats{Cached: -1}
 	v.bars, v.markTexts = bars, make([]segmentMarks, len(bars))
 	for _, part := range parts {
 		v.extent, v.exact = v.plus(part.Extent), v.exact && part.Exact
 		v.shown, v.problems = append(v.shown, part.Partitions...), append(v.problems, part.Problems...)
 		v.indexes.Add(part.Indexes)
+		v.indexCache.add(part.IndexCache)
 		v.tiering.add(part.Tiering)
 		for i, b := range atMost(part.Bars, len(bars)) {
 			bars[i].Add(b)

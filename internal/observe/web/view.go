@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"tidemark/internal/observe/timeline"
+	"tidemark/internal/offline/indexstats"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 )
@@ -27,11 +28,12 @@ type view struct {
 	bars []timeline.Bar
 
 	// These combine the parts from all brokers; see combine.
-	shown     []partitionFacts // sorted by id
-	problems  []string         // messages about data that could not be loaded
-	markTexts []segmentMarks   // by bar
-	indexes   timeline.IndexStats
-	tiering   tieringPanel
+	shown      []partitionFacts // sorted by id
+	problems   []string         // messages about data that could not be loaded
+	markTexts  []segmentMarks   // by bar
+	indexes    indexstats.Stats
+	indexCache cacheCounts
+	tiering    tieringPanel
 }
 
 // loadedPartition is a local partition that can be read.

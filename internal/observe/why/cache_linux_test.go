@@ -12,7 +12,7 @@ import (
 )
 
 func TestColdCache(t *testing.T) {
-	play(t, []scenario{{"cold-cache", "of its newest indexes", both, func(w *fixture) {
+	play(t, []scenario{{"cold-cache", "of its indexes", both, func(w *fixture) {
 		w.dir = diskDir(w)
 		w.create(1, hourly)
 		w.writeAged(5*kib, day, day, day, 0)

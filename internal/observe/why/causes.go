@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"tidemark/internal/coordinators/group"
+	"tidemark/internal/offline/indexstats"
 	"tidemark/internal/serve/incident"
 )
 
@@ -96,9 +97,11 @@ var causes = []cause{
 	{"timestamps-out-of-order", "Timestamps are out of order", Lookups, deep, []rule{eachPartition(outOfOrder)}},
 	{"deleted-timestamp", "Time index refers to a deleted record", Lookups, deep, []rule{eachPartition(deletedTimestamp)}},
 	{"missing-summary", "Segment has no timestamp summary yet", Lookups, deep, []rule{eachPartition(missingSummary)}},
-	{"wide-index-interval", "Offset index is sparse", Lookups, deep, []rule{eachPartition(wideIndexInterval)}},
-	{"huge-batches", "Large batches slow down lookups", Lookups, deep, []rule{eachPartition(hugeBatches)}},
-	{"cold-cache", "Indexes are mostly outside the page cache", Lookups, deep, []rule{eachPartition(coldCache)}},
+	{"wide-index-interval", "Offset index is sparse", Lookups, deep, indexAdvice(indexstats.SparseIndex)},
+	{"dense-index", "Indexes are larger than necessary", Lookups, deep, indexAdvice(indexstats.DenseIndex)},
+	{"full-index", "Full indexes roll segments early", Lookups, deep, indexAdvice(indexstats.FullIndex)},
+	{"huge-batches", "Large batches slow down lookups", Lookups, deep, indexAdvice(indexstats.HugeBatches)},
+	{"cold-cache", "Indexes are partly outside the page cache", Lookups, deep, indexAdvice(indexstats.ColdCache)},
 }
 
 var allCauses = slices.Concat(outages, rejections, causes)
@@ -106,6 +109,7 @@ var allCauses = slices.Concat(outages, rejections, causes)
 // symptomOf maps a cause to its root causes. A finding is dropped if one of those is reported for the same partition or
 // group.
 var symptomOf = map[string][]string{
+	"full-index": {"small-segments"},
 	"never-commits": {"damaged-batch", "acl", "record-too-large", "rebalance-loop", "stale-static-member",
 		"recreated-topic", "offset-deleted", "offsets-expired", "stuck-offset"},
 	"stuck-offset":     {"damaged-batch", "acl", "record-too-large", "rebalance-loop", "recreated-topic"},

@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/kafka"
 	"tidemark/internal/observe/survey"
+	"tidemark/internal/offline/indexstats"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/checkpoint"
@@ -188,9 +189,9 @@ func (g *diskGatherer) candidates() (all []unreadPartition) {
 				restoreAdvice)
 		default:
 			t.Segments = nil // the rules need the whole log
-			p := partition{mayLag: true, cleanerOff: g.disk.Settings.CleanerOff(),
+			p := partition{mayLag: true, cleanerOff: g.disk.Settings.CleanerOff(t),
 				onlyTidemark: g.disk.Settings.OnlyTidemarkServes(t)}
-			p.config, _ = g.disk.Settings.Topic(t)
+			p.config = indexstats.Config(g.fs, t, g.disk.Settings)
 			if topic := g.image.Topic(t.Topic); topic != nil && topic.Partition(t.Partition) != nil {
 				p.mayLag = len(topic.Partition(t.Partition).Replicas) > 1
 			}

@@ -2,6 +2,7 @@ package why
 
 import (
 	"tidemark/internal/human/shell"
+	"tidemark/internal/offline/indexstats"
 	"tidemark/internal/offline/inspect"
 )
 
@@ -11,8 +12,7 @@ import (
 // of such a scan unless only Tidemark serves the partition. Because that may be unknown, the message mentions Kafka
 // explicitly.
 
-// longScanBytes is 32 default index intervals.
-const longScanBytes = 128 << 10
+const longScanBytes = indexstats.LongScan
 
 // worst returns the sample with the highest measure.
 func worst(p *partition, measure func(inspect.SegmentSample) int64) (found inspect.SegmentSample) {
@@ -109,46 +109,37 @@ func missingSummary(cs *clusterState, p *partition) *Finding {
 			shell.Tidemark("log summarize --apply").Paths(p.dir)))
 }
 
-func wideIndexInterval(_ *clusterState, p *partition) *Finding {
-	s := worst(p, func(s inspect.SegmentSample) int64 { return s.IndexInterval })
-	slowed := "A fetch, or Kafka's timestamp lookup,"
-	if p.onlyTidemark {
-		slowed = "A fetch"
+// indexStats combines the measurement of the indexes with the sampled batches. An older node sends only the samples.
+func (p *partition) indexStats() indexstats.Stats {
+	stats := indexstats.New(p.config)
+	stats.LogBytes, stats.IndexBytes = p.SizeBytes, p.IndexCache.Bytes
+	if p.Indexes != nil {
+		stats = *p.Indexes
 	}
-	switch configured := int64(p.config.IndexIntervalBytes); {
-	case s.IndexInterval < longScanBytes:
-		return nil
-	case configured >= longScanBytes:
-		return newFinding(Note, "%s in %s scans up to %s because index.interval.bytes is %d.",
-			slowed, p, size(min(configured, p.SizeBytes)), configured).
-			advise("Set index.interval.bytes=4096, which applies from the next segment. Then run tidemark why again for " +
-				"the command that rebuilds the existing indexes.")
-	}
-	return newFinding(Warning, "%s in segment %d of %s can scan %s or more because its index is that sparse.",
-		slowed, s.BaseOffset, p, size(s.IndexInterval)).
-		recommend(suggest("Check index.interval.bytes. To rebuild the index, stop the broker, remove the segment's "+
-			".index, preview a repair, and add --apply if it only rebuilds indexes:",
-			shell.Tidemark("log repair").Paths(p.dir)))
+	stats.SetResidency(p.IndexCache)
+	sparsest := worst(p, func(s inspect.SegmentSample) int64 { return s.IndexInterval })
+	stats.Batches = &indexstats.Batches{Unindexed: sparsest.IndexInterval, UnindexedIn: sparsest.BaseOffset,
+		TypicalBytes: worst(p, func(s inspect.SegmentSample) int64 { return s.TypicalBatch }).TypicalBatch}
+	return stats
 }
 
-// hugeBatches reports only a note, because the producer has chosen its batch.size.
-func hugeBatches(_ *clusterState, p *partition) *Finding {
-	s := worst(p, func(s inspect.SegmentSample) int64 { return s.TypicalBatch })
-	if s.TypicalBatch < longScanBytes {
+// indexAdvice returns the rule that reports one cause of package indexstats. Most are notes, because someone has chosen
+// the configs and the batch size, and unused indexes are routinely evicted from the page cache.
+func indexAdvice(cause string) []rule {
+	return []rule{eachPartition(func(cs *clusterState, p *partition) *Finding {
+		for _, a := range p.indexStats().Advice(p.String(), p.onlyTidemark) {
+			switch {
+			case a.Cause != cause:
+			case a.Configs != "":
+				return newFinding(Note, "%s", a.Problem).
+					recommend(say(a.Fix), suggest("To change the config, run:", cs.setTopicConfigs(p.Topic, a.Configs)))
+			case cause == indexstats.SparseIndex:
+				return newFinding(Warning, "%s", a.Problem).recommend(say(a.Fix), suggest("Preview the repair, and add "+
+					"--apply if it only rebuilds indexes:", shell.Tidemark("log repair").Paths(p.dir)))
+			default:
+				return newFinding(Note, "%s", a.Problem).recommend(say(a.Fix))
+			}
+		}
 		return nil
-	}
-	return newFinding(Note, "A lookup in %s reads about %s because its batches are "+
-		"that large, and an index cannot point into a batch.", p, size(s.TypicalBatch)).
-		advise("Lower the producer's batch.size, for example to 65536. Existing batches keep their size.")
-}
-
-// coldCache reports only a note, because unused indexes are routinely evicted from the page cache.
-func coldCache(_ *clusterState, p *partition) *Finding {
-	c := p.IndexCache
-	if c.Pages == 0 || c.Percent() >= 50 {
-		return nil
-	}
-	return newFinding(Note, "First lookups in %s wait for the disk because only %.0f%% of its newest indexes (%s) are in "+
-		"the page cache.", p, c.Percent(), size(c.Bytes)).
-		advise("If repeated lookups stay slow, leave more memory to the page cache; tidemark log cache shows each file.")
+	})}
 }

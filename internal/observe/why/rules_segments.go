@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"tidemark/internal/human"
+	"tidemark/internal/offline/indexstats"
 	"tidemark/internal/storage/commitlog"
 )
 
@@ -168,14 +169,11 @@ func (p *partition) earlyRollConfigs(bytes, intervalMs int64) (current, better [
 	change := func(key string, from, to int64) {
 		current, better = append(current, fmt.Sprintf("%s=%d", key, from)), append(better, fmt.Sprintf("%s=%d", key, to))
 	}
-	const segmentsPerRetention, timeIndexEntryBytes = 7, 12
-	wantedMs, wantedBytes, rollMs := defaults.SegmentMs, int64(defaults.SegmentBytes), c.SegmentMs
+	indexes := p.indexStats()
+	wantedMs, wantedBytes, rollMs := defaults.SegmentMs, indexes.Configs.RecommendedSegmentBytes, c.SegmentMs
 	local := c.Local()
 	if local.CleanupPolicy.Delete() && local.RetentionMs >= 0 {
-		wantedMs = roundInterval(local.RetentionMs / segmentsPerRetention)
-	}
-	if local.CleanupPolicy.Delete() && local.RetentionBytes >= 0 {
-		wantedBytes = min(wantedBytes, local.RetentionBytes/segmentsPerRetention)
+		wantedMs = roundInterval(local.RetentionMs / indexstats.SegmentsPerRetention)
 	}
 	explains := func(limitMs int64) bool { return limitMs < wantedMs && limitMs/4 <= intervalMs }
 	if explains(c.SegmentMs) {
@@ -192,9 +190,10 @@ func (p *partition) earlyRollConfigs(bytes, intervalMs int64) (current, better [
 	if limit := int64(c.SegmentBytes); limit < wantedBytes && limit/2 <= bytes {
 		change("segment.bytes", limit, wantedBytes)
 	}
-	entries := int64(c.SegmentIndexBytes)/timeIndexEntryBytes - 1 // the last one is reserved for the roll
-	if c.SegmentIndexBytes < defaults.SegmentIndexBytes && entries*int64(c.IndexIntervalBytes)/2 <= bytes {
-		change("segment.index.bytes", int64(c.SegmentIndexBytes), int64(defaults.SegmentIndexBytes))
+	// An older node does not report whether its indexes are full, so any lowered limit may be the cause.
+	if indexes.RolledByIndex > 0 || p.Indexes == nil && c.SegmentIndexBytes < defaults.SegmentIndexBytes {
+		change("segment.index.bytes", int64(c.SegmentIndexBytes),
+			max(indexes.NeededIndexBytes, int64(defaults.SegmentIndexBytes)))
 	}
 	return current, better
 }

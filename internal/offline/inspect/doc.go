@@ -7,7 +7,7 @@
 //     a running cluster. [TimeSorter] and [Newest] combine the results of several partitions.
 //   - [ComputeStatistics] (statistics) and [Transactions] read the valid batches through package rawlog.
 //   - [Diff] compares two copies of a partition, and [ReadGroups] reads the positions of consumer groups.
-//   - [ReadProfile] samples a log for "tidemark why", and [CacheResidency] asks the kernel what is in the page cache.
+//   - [ReadProfile] samples a log for "tidemark why".
 //
 // No operation changes its targets or takes a lock, so all are safe while a broker is running, and for concurrent use.
 // Logs are read in pieces, so memory does not grow with their size.

@@ -40,6 +40,9 @@ type FindResult struct {
 	End        int64        `json:"endOffset"`
 	Corruption string       `json:"damage,omitempty"` // why the record cannot be read
 	Explain    *Explanation `json:"explain,omitempty"`
+	// Deleted is set if the record with the largest timestamp is below the log start offset, and the query either asks for
+	// it or finds nothing for its time. Record is never a deleted record.
+	Deleted *TimeEntry `json:"deleted,omitempty"`
 	// Largest is the log's largest timestamp if a timestamp lookup finds nothing, and otherwise -1.
 	Largest int64 `json:"-"`
 }
@@ -117,7 +120,15 @@ func Find(fsys vfs.FS, t target.Target, cfg commitlog.Config, q Query, explain b
 	case q.Edge == Latest:
 		return f, f.byOffset(log, max(f.End-1, f.Start), explain)
 	}
-	if err := f.byTime(log, explain); err != nil || !q.Nearest || f.Record == nil {
+	err = f.byTime(log, explain)
+	if err == nil && q.Max && f.Deleted != nil && f.Start < f.End {
+		from := int64(0)
+		if last, ok, _ := recordAt(log, f.End-1); ok { // it only shortens the scan, which reports any error
+			from = max(last.Timestamp, 0)
+		}
+		return f, f.keepBest(fsys, t, cfg, CatOptions{Range: Range{FromTime: &from}, Control: true}, f.isNewer)
+	}
+	if err != nil || !q.Nearest || f.Record == nil {
 		return f, err
 	}
 	nearest := *f.Record // every record before it is too old
@@ -129,6 +140,29 @@ func Find(fsys vfs.FS, t target.Target, cfg commitlog.Config, q Query, explain b
 		return nil
 	})
 	return f, cmp.Or(err, f.show(log, nearest.Offset, nearest))
+}
+
+// keepBest makes each selected record the result if there is none yet, or if it is better.
+func (f *FindResult) keepBest(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions,
+	better func(*Record) bool) error {
+	o.Warn = func(text string) { f.Corruption = text }
+	return Cat(fsys, t, cfg, o, func(r Record) error {
+		if f.Record == nil || better(&r) {
+			f.Type, f.Record = "found", &r
+		}
+		return nil
+	})
+}
+
+func (f *FindResult) isNewer(r *Record) bool { return r.Timestamp > f.Record.Timestamp }
+
+// noteDeleted takes the record with the largest timestamp, and reports whether it was deleted. A broker returns such a
+// record until its whole segment is deleted.
+func (f *FindResult) noteDeleted(largest commitlog.TimestampOffset) bool {
+	if 0 <= largest.Offset && largest.Offset < f.Start {
+		f.Deleted, f.Largest = &TimeEntry{largest.Timestamp, largest.Offset}, -1
+	}
+	return f.Deleted != nil
 }
 
 func (f *FindResult) byTime(log *commitlog.Reader, explain bool) error {
@@ -146,13 +180,17 @@ func (f *FindResult) byTime(log *commitlog.Reader, explain bool) error {
 	if err != nil {
 		return err
 	}
-	if ok {
+	switch {
+	case !ok:
+		f.Largest = largestTimestamp(log)
+		if deleted, ok := DeletedMaxTimestamp(log); ok {
+			f.noteDeleted(deleted)
+		}
+	case !f.noteDeleted(found):
 		known := Record{Offset: found.Offset, Timestamp: found.Timestamp, LeaderEpoch: found.LeaderEpoch, ProducerID: -1}
 		if err := f.show(log, found.Offset, known); err != nil {
 			return err
 		}
-	} else {
-		f.Largest = largestTimestamp(log)
 	}
 	if !explain || f.Query.Max {
 		return nil
@@ -168,6 +206,16 @@ func (f *FindResult) byTime(log *commitlog.Reader, explain bool) error {
 		f.Explain.Summary = &SummarySearch{trace.SummaryBlocks, trace.BlocksScanned, trace.BlockPos}
 	}
 	return f.listSegments(log)
+}
+
+// DeletedMaxTimestamp returns the record with the largest timestamp if it is below the log start offset. It returns
+// false if that record cannot be read, and reads nothing if the log starts with a whole segment.
+func DeletedMaxTimestamp(log *commitlog.Reader) (commitlog.TimestampOffset, bool) {
+	if segments, err := log.Outline(); err != nil || segments[0].BaseOffset >= log.StartOffset() {
+		return commitlog.TimestampOffset{}, false
+	}
+	found, ok, err := log.MaxTimestamp(log.StartOffset())
+	return found, ok && err == nil && found.Timestamp >= 0
 }
 
 func (f *FindResult) byOffset(log *commitlog.Reader, offset int64, explain bool) error {

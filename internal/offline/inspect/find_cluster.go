@@ -11,8 +11,8 @@ import (
 type Leader interface {
 	// StartOfTime returns an offset before which no record has a timestamp at or after ms.
 	StartOfTime(ms int64, usage *scan.Usage) (int64, error)
-	// LargestTimestamp returns -1 if the leader cannot tell.
-	LargestTimestamp(usage *scan.Usage) (int64, error)
+	// LargestTimestamp returns the timestamp and offset -1 if the leader cannot tell.
+	LargestTimestamp(usage *scan.Usage) (commitlog.TimestampOffset, error)
 }
 
 // ClusterLookup is [Find] for a partition of a running cluster. It has two steps: [StartLookup] mostly waits for the
@@ -32,7 +32,7 @@ func StartLookup(t target.Target, leader Leader, q Query) *ClusterLookup {
 	info := t.Source.Info()
 	l := &ClusterLookup{target: t, leader: leader, result: FindResult{Type: "none", Topic: t.Topic,
 		Partition: t.Partition, Dir: t.Dir, Query: q, Start: info.Start, End: info.End, Largest: record.NoTimestamp}}
-	if info.Start < info.End {
+	if info.Start < info.End || q.Max && info.Start > 0 {
 		l.err = l.start()
 	}
 	return l
@@ -51,7 +51,10 @@ func (l *ClusterLookup) start() (err error) {
 		return l.byLargestTime()
 	}
 	if err = l.byTime(*f.Query.Time); err == nil && f.Record == nil {
-		f.Largest, err = l.leader.LargestTimestamp(&l.Usage)
+		var largest commitlog.TimestampOffset
+		if largest, err = l.leader.LargestTimestamp(&l.Usage); err == nil && !f.noteDeleted(largest) {
+			f.Largest = largest.Timestamp
+		}
 	}
 	return err
 }
@@ -59,8 +62,9 @@ func (l *ClusterLookup) start() (err error) {
 // byLargestTime looks up the timestamp again, because some versions of Kafka return a wrong offset with it.
 func (l *ClusterLookup) byLargestTime() error {
 	largest, err := l.leader.LargestTimestamp(&l.Usage)
-	if err == nil && largest >= 0 {
-		err = l.byTime(largest)
+	if err == nil && largest.Timestamp >= 0 {
+		l.result.noteDeleted(largest)
+		err = l.byTime(largest.Timestamp)
 	}
 	f := &l.result
 	if err != nil || f.Record != nil {
@@ -68,7 +72,7 @@ func (l *ClusterLookup) byLargestTime() error {
 	}
 	// The record is unknown, deleted or past the end of the search. The timestamp of the last one shortens the scan.
 	if err = l.readFirst(f.End-1, nil); f.Record != nil {
-		l.atLeast, f.Record = max(f.Record.Timestamp, 0), nil
+		l.atLeast, f.Type, f.Record = max(f.Record.Timestamp, 0), "none", nil
 	}
 	return err
 }
@@ -97,15 +101,9 @@ func (l *ClusterLookup) readFirst(offset int64, ms *int64) (err error) {
 	return err
 }
 
-// read makes each selected record the result if there is none yet, or if it is better.
 func (l *ClusterLookup) read(o CatOptions, better func(*Record) bool) error {
-	o.Usage, o.Warn = &l.Usage, func(text string) { l.result.Corruption = text }
-	return Cat(nil, l.target, commitlog.Config{}, o, func(r Record) error {
-		if l.result.Record == nil || better(&r) {
-			l.result.Record = &r
-		}
-		return nil
-	})
+	o.Usage = &l.Usage
+	return l.result.keepBest(nil, l.target, commitlog.Config{}, o, better)
 }
 
 // Finish completes the lookup. If it needs a scan, it reports the offsets that it has passed to progress.
@@ -117,13 +115,9 @@ func (l *ClusterLookup) Finish(progress func(offsets int64)) (*FindResult, error
 		err = l.read(CatOptions{Range: Range{FromTime: f.Query.Time}, Progress: progress},
 			func(r *Record) bool { return r.Timestamp < f.Record.Timestamp })
 	case f.Query.Max && f.Record == nil:
-		err = l.read(CatOptions{Range: Range{FromTime: &l.atLeast}, Control: true, Progress: progress},
-			func(r *Record) bool { return r.Timestamp > f.Record.Timestamp })
+		err = l.read(CatOptions{Range: Range{FromTime: &l.atLeast}, Control: true, Progress: progress}, f.isNewer)
 	default:
 		progress(f.End - f.Start)
-	}
-	if f.Record != nil {
-		f.Type = "found"
 	}
 	return f, err
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"tidemark/internal/offline/indexstats"
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/batchlog"
@@ -43,7 +44,7 @@ type PartitionTotals struct {
 	EndOffset        int64      `json:"endOffset"`
 	SegmentCount     int        `json:"segmentCount"`
 	SizeBytes        int64      `json:"sizeBytes"`      // total size of the .log files
-	IndexBytes       int64      `json:"indexSizeBytes"` // apparent size of the index files, including holes
+	IndexBytes       int64      `json:"indexSizeBytes"` // size of the index files without preallocated space
 	FirstTimestamp   int64      `json:"firstTimestamp"` // in ms, from the first batch; -1 if none
 	LargestTimestamp int64      `json:"largestTimestamp"`
 	Mix              BatchStats `json:"mix"`
@@ -215,7 +216,7 @@ func (s *SegmentInfo) measure(fsys vfs.FS, dir string, o ListOptions, first bool
 		return nil
 	}
 	for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex, layout.TxnIndex} {
-		size, err := rawlog.FileSize(fsys, filepath.Join(dir, layout.FileName(s.BaseOffset, suffix)))
+		size, err := indexstats.UsedBytes(fsys, filepath.Join(dir, layout.FileName(s.BaseOffset, suffix)), s.Active)
 		if err != nil {
 			return err
 		}

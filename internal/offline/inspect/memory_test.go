@@ -19,6 +19,7 @@ import (
 	"tidemark"
 	"tidemark/internal/observe/htmlreport"
 	"tidemark/internal/offline/export"
+	"tidemark/internal/offline/indexstats"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/repair"
 	"tidemark/internal/offline/target"
@@ -199,7 +200,7 @@ func operations(t *testing.T, dir string, visit func(inspect.Record) error) map[
 			return err
 		},
 		"cache": func() error {
-			_, err := inspect.CacheResidency(fsys, at, func(inspect.FileResidency) error { return nil })
+			_, err := indexstats.CacheResidency(fsys, at, func(indexstats.FileResidency) error { return nil })
 			return err
 		},
 		"verify": func() error {

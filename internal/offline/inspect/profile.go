@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"tidemark/internal/offline/indexstats"
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
@@ -38,7 +39,8 @@ type Profile struct {
 
 	MissingIndexes     []string // file names
 	CutFiles, CutBytes int64
-	IndexCache         KindResidency // page cache residency of the newest segments' indexes
+	IndexCache         indexstats.KindResidency // page cache residency of a sample of the indexes
+	Indexes            *indexstats.Stats        // nil if an older node sent the profile
 }
 
 // RecentSpans are the time windows of Profile.RecentBytes.
@@ -69,7 +71,12 @@ func ReadProfile(ctx context.Context, fsys vfs.FS, t target.Target, o ProfileOpt
 		return nil, err
 	}
 	p := &profiler{Profile: Profile{FirstMs: -1, CorruptAt: -1, LatestMs: o.WrittenMs}, o: o, fs: fsys, t: t, listing: f}
-	p.measureCache() // before any read fills the cache
+	p.IndexCache = indexstats.SampleIndexes(fsys, t.Dir, f.Logs) // before any read fills the cache
+	indexes, err := indexstats.Measure(fsys, t, o.Config)
+	if err != nil {
+		return nil, err
+	}
+	p.Indexes = &indexes
 	if o.Log != nil {
 		p.log = &o.Log.Reader
 	} else {
@@ -123,21 +130,6 @@ func (p *profiler) cursor(s commitlog.SegmentInfo, onCorruption func(rawlog.Corr
 func (p *profiler) noteCorruption(offset int64) {
 	if p.Start <= offset && offset < p.End && (p.CorruptAt < 0 || offset < p.CorruptAt) {
 		p.CorruptAt = offset
-	}
-}
-
-// measureCache omits preallocated indexes, because their unused pages are never cached.
-func (p *profiler) measureCache() {
-	const newest = 8
-	logs := p.listing.Logs
-	for _, base := range logs[max(0, len(logs)-newest):] {
-		for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex} {
-			file, err := fileResidency(p.fs, p.path(base, suffix), suffix)
-			preallocated := base == logs[len(logs)-1] && file.Bytes+pageSize > int64(p.o.Config.SegmentIndexBytes)
-			if err == nil && !preallocated {
-				p.IndexCache.add(file)
-			}
-		}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"tidemark/internal/offline/indexstats"
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/index"
@@ -17,12 +18,10 @@ import (
 
 // SegmentSample describes the batches at the start of a segment, or all of them.
 type SegmentSample struct {
-	BaseOffset int64
-	Bytes      int64
-	FirstMs    int64 // the largest timestamp of the first batch
-	// TypicalBatch is the mean batch size, weighted by bytes. A batch of one record counts as 0, because a lookup has
-	// nothing to search in it.
-	TypicalBatch int64
+	BaseOffset   int64
+	Bytes        int64
+	FirstMs      int64 // the largest timestamp of the first batch
+	TypicalBatch int64 // see indexstats.BatchSizes
 	// IndexInterval is a lower bound of the index.interval.bytes with which the segment was indexed.
 	IndexInterval int64
 	UntimedBytes  int64 // total size of the batches without a timestamp
@@ -112,6 +111,9 @@ func (p *profiler) firstIndexed(s commitlog.SegmentInfo) int64 {
 	}
 	defer f.Close()
 	var entry [index.OffsetEntrySize]byte
+	if rawlog.DataEnd(f, math.MaxInt64) == 0 {
+		return math.MaxInt64
+	}
 	if n, _ := f.ReadAt(entry[:], 0); n < len(entry) || entry == [len(entry)]byte{} {
 		return math.MaxInt64
 	}
@@ -122,7 +124,7 @@ type sampleWalk struct {
 	SegmentSample
 	firstEntry int64
 	start      int64 // log start offset
-	squares    int64 // sum of squared batch sizes; cannot overflow, as a segment has at most 2 GiB
+	sizes      indexstats.BatchSizes
 
 	live, deleted newestBatch
 }
@@ -155,11 +157,9 @@ func (w *sampleWalk) add(h record.Header, pos int64) {
 	if w.Bytes == 0 {
 		w.FirstMs = h.MaxTimestamp
 	}
-	if h.Count != 1 {
-		w.squares += size * size
-	}
+	w.sizes.Add(h)
 	w.Bytes += size
-	w.TypicalBatch = w.squares / w.Bytes
+	w.TypicalBatch = w.sizes.Typical()
 	if pos < w.firstEntry {
 		w.IndexInterval = pos
 	}

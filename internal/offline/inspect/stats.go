@@ -4,8 +4,10 @@ import (
 	"time"
 
 	"tidemark/internal/human"
+	"tidemark/internal/offline/indexstats"
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/index"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -13,27 +15,29 @@ import (
 
 // Statistics describes the indexes, timestamps and retention of a partition.
 type Statistics struct {
-	Type               string             `json:"type"` // "statistics"
-	Topic              string             `json:"topic"`
-	Partition          int32              `json:"partition"`
-	Dir                string             `json:"dir"`
-	Segments           []SegmentStatistic `json:"segments"`
-	Batches            int64              `json:"batches"`
-	Records            int64              `json:"records"`
-	LogBytes           int64              `json:"logBytes"`
-	IndexBytes         int64              `json:"indexBytes"` // used size of .index and .timeindex
-	IndexIntervalBytes int64              `json:"indexIntervalBytes"`
-	IntervalKnown      bool               `json:"indexIntervalKnown"` // false if the default is assumed
-	SegmentIndexBytes  int64              `json:"segmentIndexBytes"`
-	BetweenEntries     Distribution       `json:"bytesBetweenEntries"`
-	ScanByOffset       Distribution       `json:"scanBytesByOffset"` // over all offsets
-	ScanByTime         Distribution       `json:"scanBytesByTime"`   // assumes no timestamp summary
-	AnswerBatches      Distribution       `json:"answerBatchBytes"`  // the batches that raise the largest timestamp
-	OnlyTidemark       bool               `json:"onlyTidemark"`      // no Kafka serves the partition
-	Timestamps         Timestamps         `json:"timestamps"`
-	Retention          Retention          `json:"retention"`
-	Samples            []Sample           `json:"-"`
-	CorruptParts       int64              `json:"-"`
+	Type               string              `json:"type"` // "statistics"
+	Topic              string              `json:"topic"`
+	Partition          int32               `json:"partition"`
+	Dir                string              `json:"dir"`
+	Segments           []SegmentStatistic  `json:"segments"`
+	Batches            int64               `json:"batches"`
+	Records            int64               `json:"records"`
+	LogBytes           int64               `json:"logBytes"`
+	IndexBytes         int64               `json:"indexBytes"` // used size of .index and .timeindex
+	IndexIntervalBytes int64               `json:"indexIntervalBytes"`
+	IntervalKnown      bool                `json:"indexIntervalKnown"` // false if the default is assumed
+	SegmentIndexBytes  int64               `json:"segmentIndexBytes"`
+	BetweenEntries     Distribution        `json:"bytesBetweenEntries"`
+	ScanByOffset       Distribution        `json:"scanBytesByOffset"` // over all offsets
+	ScanByTime         Distribution        `json:"scanBytesByTime"`   // assumes no timestamp summary
+	AnswerBatches      Distribution        `json:"answerBatchBytes"`  // the batches that raise the largest timestamp
+	OnlyTidemark       bool                `json:"onlyTidemark"`      // no Kafka serves the partition
+	Timestamps         Timestamps          `json:"timestamps"`
+	Retention          Retention           `json:"retention"`
+	Advice             []indexstats.Advice `json:"advice,omitempty"`
+	Indexes            indexstats.Stats    `json:"-"`
+	Samples            []Sample            `json:"-"`
+	CorruptParts       int64               `json:"-"`
 }
 
 // SegmentStatistic holds the statistics of one segment.
@@ -124,7 +128,8 @@ func (s *sampler) add(x Sample) {
 // errors.
 func ComputeStatistics(fsys vfs.FS, t target.Target, settings *target.Settings, now time.Time,
 	progress func(int64)) (*Statistics, error) {
-	cfg, set := settings.Topic(t)
+	cfg := indexstats.Config(fsys, t, settings)
+	_, set := settings.Topic(t)
 	segments, err := t.ListSegments(fsys)
 	if err != nil {
 		return nil, err
@@ -135,9 +140,11 @@ func ComputeStatistics(fsys vfs.FS, t target.Target, settings *target.Settings, 
 		Type: "statistics", Topic: t.Topic, Partition: t.Partition, Dir: t.Dir, Segments: []SegmentStatistic{},
 		IndexIntervalBytes: int64(cfg.IndexIntervalBytes), SegmentIndexBytes: int64(cfg.SegmentIndexBytes),
 		Timestamps:   Timestamps{First: -1, Smallest: -1, Largest: -1, WorstLagOffset: -1},
-		OnlyTidemark: settings.OnlyTidemarkServes(t),
+		OnlyTidemark: settings.OnlyTidemarkServes(t), Indexes: indexstats.New(cfg),
 	}
-	_, s.out.IntervalKnown = set["index.interval.bytes"]
+	_, stored := settings.TopicID(t)
+	defaultsKnown := stored && settings.HasProperties()
+	s.out.IntervalKnown = defaultsKnown || set["index.interval.bytes"] != ""
 	for _, segment := range segments {
 		if t.IsPlaceholder(segment.Base) {
 			continue
@@ -158,13 +165,15 @@ func ComputeStatistics(fsys vfs.FS, t target.Target, settings *target.Settings, 
 		}
 		return &s.out, nil
 	}
+	s.batches.TypicalBytes = s.sizes.Typical()
+	s.batches.TimeScan = max(s.out.ScanByTime.P99, s.out.ScanByTime.Mean) - s.out.AnswerBatches.P99
+	s.out.Indexes.Batches = &s.batches
+	s.out.Advice = s.out.Indexes.Advice(t.Name(), s.out.OnlyTidemark)
 	if s.out.Retention.Tiered = cfg.RemoteCopyEnabled() && t.Remote == nil; s.out.Retention.Tiered {
 		cfg = *cfg.Local()
 	}
 	s.retention(cfg, target.StartOffset(fsys, t))
-	_, stored := settings.TopicID(t)
-	s.out.Retention.Assumed = cfg.CleanupPolicy.Delete() && set["retention.ms"] == "" &&
-		(!stored || !settings.HasProperties())
+	s.out.Retention.Assumed = cfg.CleanupPolicy.Delete() && set["retention.ms"] == "" && !defaultsKnown
 	return &s.out, nil
 }
 
@@ -179,6 +188,9 @@ type statsCollector struct {
 	maximum  int64 // the largest timestamp so far, across segments
 
 	between, byOffset, byTime, answers histogram
+
+	sizes   indexstats.BatchSizes
+	batches indexstats.Batches
 }
 
 // countCorruption returns an OnCorruption that counts the skipped parts.
@@ -206,9 +218,15 @@ func (s *statsCollector) segment(segment rawlog.Segment) error {
 	c := rawlog.NewCursor(s.fs, []rawlog.Segment{segment},
 		rawlog.Options{Checksums: true, OnCorruption: countCorruption(&s.out.CorruptParts)})
 	defer c.Close()
+	end := int64(0)
 	for c.Next() {
 		h := c.Header()
 		s.batch(g, h, c.Pos())
+		// The entries of batches that a running broker has appended meanwhile are not visible.
+		if gap := c.Pos() - g.start; gap > s.batches.Unindexed && c.Pos() < info.Size() && !g.offsets.Missing() {
+			s.batches.Unindexed, s.batches.UnindexedIn = gap, base
+		}
+		end = c.End()
 		stat.NextOffset = max(stat.NextOffset, h.NextOffset())
 		stat.LargestTimestamp = max(stat.LargestTimestamp, h.MaxTimestamp)
 		if err := c.EachRecord(record.IterOptions{SkipKV: true}, s.record); err != nil {
@@ -221,6 +239,10 @@ func (s *statsCollector) segment(segment rawlog.Segment) error {
 	if err := c.Err(); err != nil {
 		return err
 	}
+	s.out.Indexes.AddSegment(indexstats.Segment{Dir: s.dir, BaseOffset: base, SizeBytes: end,
+		OffsetEntries: g.offsets.Entries, TimeEntries: g.times.Entries, TimeGap: g.timeGap,
+		Active: segment.Limit == batchlog.NoLimit, NoIndex: g.offsets.Missing() || g.times.Missing(),
+		NoTimestamps: stat.LargestTimestamp < 0, Future: human.InFuture(stat.LargestTimestamp, s.nowMs)})
 	if stat.modifiedMs = info.ModTime().UnixMilli(); stat.LargestTimestamp < 0 {
 		stat.LargestTimestamp = stat.modifiedMs
 	}
@@ -238,9 +260,12 @@ func (s *statsCollector) batch(g *lookupSimulator, h record.Header, pos int64) {
 		s.progress(int64(h.SizeBytes))
 	}
 	s.out.Batches++
+	s.sizes.Add(h)
 	g.byOffsetScan(h, pos, &s.between)
 	if h.MaxTimestamp > g.maximum && h.LastOffset >= s.start {
-		s.byTime.Add(g.timeScan(h, pos), 1)
+		scan := g.timeScan(h, pos)
+		s.byTime.Add(scan, 1)
+		g.timeGap = max(g.timeGap, scan-int64(h.SizeBytes))
 		g.maximum = h.MaxTimestamp
 		s.answers.Add(int64(h.SizeBytes), 1)
 	}

@@ -19,6 +19,7 @@ type lookupSimulator struct {
 	start     int64                // position of the last offset entry at or below the batch
 	timeStart int64
 	timeFrom  int64 // offset of the last time entry at or below the maximum, or the log start
+	timeGap   int64 // the longest scan of a timestamp lookup before its batch
 	maximum   int64
 	byOffset  histogram
 }

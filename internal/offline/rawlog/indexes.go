@@ -58,32 +58,27 @@ func openEntriesOnce(fsys vfs.FS, name string, width int64) (*IndexReader, error
 		return nil, errors.Join(err, f.Close())
 	}
 	r.file, r.Size = f, info.Size()
-	r.Entries = r.Size / width
 	if err := r.measurePadding(); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return r, nil
 }
 
-// measurePadding scans backwards for the last entry that is not zero.
+// measurePadding scans backwards for the last entry that is not zero. It skips the hole that preallocation leaves.
 func (r *IndexReader) measurePadding() error {
-	end := r.Entries * r.Width
-	buf := make([]byte, min(32<<10/r.Width*r.Width, end))
-	for end > 0 {
+	whole := r.Size - r.Tail()
+	end := min(DataEnd(r.file, r.Size), whole)
+	buf := make([]byte, min(32<<10, end))
+	for rest := 0; end > 0 && rest == 0; end += int64(rest) {
 		part := buf[:min(int64(len(buf)), end)]
-		if err := r.readFull(part, end-int64(len(part))); err != nil {
+		end -= int64(len(part))
+		if err := r.readFull(part, end); err != nil {
 			return err
 		}
-		rest := int64(len(bytes.TrimRight(part, "\x00")))
-		if rest > 0 {
-			used := end - int64(len(part)) + rest
-			r.Entries = (used + r.Width - 1) / r.Width
-			break
-		}
-		end -= int64(len(part))
-		r.Entries = end / r.Width
+		rest = len(bytes.TrimRight(part, "\x00"))
 	}
-	r.Padding = r.Size/r.Width*r.Width - r.Entries*r.Width
+	r.Entries = (end + r.Width - 1) / r.Width
+	r.Padding = whole - r.Entries*r.Width
 	return nil
 }
 

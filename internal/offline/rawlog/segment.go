@@ -51,7 +51,7 @@ func (s Segment) searchIndex(fsys vfs.FS, reached func(index.OffsetEntry) bool) 
 		return before, at
 	}
 	defer file.Close()
-	sort.Search(int(size/index.OffsetEntrySize), func(i int) bool {
+	sort.Search(int(DataEnd(file, size)/index.OffsetEntrySize), func(i int) bool {
 		var b [index.OffsetEntrySize]byte
 		n, _ := file.ReadAt(b[:], int64(i)*index.OffsetEntrySize)
 		switch e := offsetEntry(b[:], s.Base); {

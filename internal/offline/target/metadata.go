@@ -4,9 +4,11 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"tidemark/internal/cluster/metadata/metalog"
+	"tidemark/internal/config"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/checkpoint"
@@ -19,6 +21,8 @@ type Metadata struct {
 	LogDir   string // the log directory that holds the metadata log; "" when none was found
 	Image    *metadata.Image
 	Complete bool // the metadata log exists and was read without error
+
+	node *config.Node // the broker's properties with the dynamic configs of Image
 }
 
 // Metadata returns the metadata of the node that owns a log directory. The result is cached.
@@ -34,10 +38,24 @@ func (s *Settings) Metadata(dir string) *Metadata {
 func (s *Settings) readMetadata(dir string) *Metadata {
 	logDir, another := s.metadataDir(dir)
 	if logDir == "" || another {
-		return &Metadata{LogDir: logDir, Image: metadata.NewImage()}
+		return &Metadata{LogDir: logDir, Image: metadata.NewImage(), node: s.node}
 	}
 	image, err := metalog.ReadImage(s.fsys, logDir)
-	return &Metadata{LogDir: logDir, Image: image, Complete: err == nil}
+	return &Metadata{LogDir: logDir, Image: image, Complete: err == nil, node: s.withDynamic(image, logDir)}
+}
+
+// withDynamic applies the dynamic configs of the cluster, and of the broker that owns a log directory.
+func (s *Settings) withDynamic(image *metadata.Image, logDir string) *config.Node {
+	id := s.properties["node.id"]
+	if m, err := checkpoint.ReadMetaProperties(s.fsys, filepath.Join(logDir, checkpoint.MetaPropertiesFile)); err == nil {
+		id = strconv.Itoa(int(m.NodeID))
+	}
+	var own map[string]string
+	if id != "" {
+		own = image.Config(metadata.ConfigResource{Type: metadata.ResourceBroker, Name: id}).Map()
+	}
+	node, _ := s.node.WithDynamic(image.Config(metadata.ClusterConfigs).Map(), own) // the broker skips invalid ones too
+	return node
 }
 
 // ForgetMetadata drops the cached metadata of a log directory.

@@ -15,8 +15,8 @@ import (
 	"tidemark/vfs"
 )
 
-// Settings provides topic configs. In order of precedence they come from the overrides, the metadata log, the broker's
-// properties, and Kafka's defaults.
+// Settings provides topic configs. In order of precedence they come from the overrides, the topic and dynamic
+// broker configs in the metadata log, the broker's properties, and Kafka's defaults.
 type Settings struct {
 	node       *config.Node
 	properties map[string]string // as given
@@ -56,21 +56,30 @@ func (s *Settings) Topic(t Target) (commitlog.Config, map[string]string) {
 	if t.OnlyInBucket() {
 		return s.TopicWith(t.Remote.Configs)
 	}
-	if t.LogDir == "" {
+	if t.LogDir == "" || t.IsMetadata() {
 		return s.TopicWith(nil)
 	}
-	return s.TopicWith(s.Metadata(t.LogDir).Image.Config(metadata.TopicConfigs(t.Topic)).Map())
+	m := s.Metadata(t.LogDir)
+	cfg, own := s.resolve(m.node, m.Image.Config(metadata.TopicConfigs(t.Topic)).Map())
+	cfg.RemoteStorageEnable = cfg.RemoteStorageEnable && !config.NeverTiered(t.Topic)
+	set := m.node.DynamicTopicDefaults()
+	maps.Copy(set, own)
+	return cfg, set
 }
 
 // TopicWith is like Topic, for a topic with the given configs in place of those in the metadata log.
 func (s *Settings) TopicWith(stored map[string]string) (commitlog.Config, map[string]string) {
+	return s.resolve(s.node, stored)
+}
+
+func (s *Settings) resolve(node *config.Node, stored map[string]string) (commitlog.Config, map[string]string) {
 	set := make(map[string]string)
 	maps.Copy(set, stored)
 	maps.Copy(set, s.overrides)
-	cfg, err := s.node.Topic(set)
+	cfg, err := node.Topic(set)
 	if err != nil { // another version of Kafka has stored a value that the broker would ignore too
-		set = s.node.ValidOverrides(set)
-		if cfg, err = s.node.Topic(set); err != nil {
+		set = node.ValidOverrides(set)
+		if cfg, err = node.Topic(set); err != nil {
 			cfg = commitlog.DefaultConfig()
 		}
 	}
@@ -148,9 +157,13 @@ func (s *Settings) SeveralDirs() (several, known bool) {
 // TieredStorage returns the broker's tiered storage settings.
 func (s *Settings) TieredStorage() config.TieredStorage { return s.node.TieredStorage() }
 
-// CleanerOff reports whether the broker's settings turn compaction off.
-func (s *Settings) CleanerOff() bool {
-	return !s.node.Broker().LogCleanerEnable || s.node.Broker().LogCleanerThreads == 0
+// CleanerOff reports whether the settings of a target's broker turn compaction off.
+func (s *Settings) CleanerOff(t Target) bool {
+	broker := s.node.Broker()
+	if t.LogDir != "" {
+		broker = s.Metadata(t.LogDir).node.Broker()
+	}
+	return !broker.LogCleanerEnable || broker.LogCleanerThreads == 0
 }
 
 // OffsetsRetention returns how long the broker keeps the offsets of a group without members.

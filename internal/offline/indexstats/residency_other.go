@@ -1,11 +1,13 @@
 //go:build !linux
 
-package inspect
+package indexstats
 
 import (
 	"errors"
 	"io/fs"
 	"os"
+
+	"tidemark/vfs"
 )
 
 var pageSize = int64(os.Getpagesize())
@@ -15,3 +17,5 @@ func whyResidencyUnknown(string, fs.FileInfo) string { return "only supported on
 func resident(uintptr, int64, func([]byte)) error { return errors.ErrUnsupported }
 
 func sampleResident(uintptr, int64) float64 { return -1 }
+
+func preserveResidency(vfs.File, int64) (restore func()) { return func() {} }

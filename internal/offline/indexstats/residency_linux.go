@@ -1,4 +1,4 @@
-package inspect
+package indexstats
 
 import (
 	"fmt"
@@ -8,6 +8,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"tidemark/vfs"
 )
 
 var pageSize = int64(os.Getpagesize())
@@ -81,4 +83,25 @@ func sampleResident(fd uintptr, size int64) float64 {
 		found += int(vec[0] & 1)
 	}
 	return float64(found) / float64(n)
+}
+
+// preserveResidency returns a function that evicts those pages in the first size bytes of a file that are not cached
+// now. Without it, a measurement would find the pages that it has read itself.
+func preserveResidency(f vfs.File, size int64) (restore func()) {
+	var before []byte
+	fd, ok := f.Fd()
+	if !ok || resident(fd, size, func(pages []byte) { before = append(before, pages...) }) != nil {
+		return func() {}
+	}
+	return func() {
+		from := int64(0)
+		for i, page := range append(before, 1) {
+			if pos := int64(i) * pageSize; page&1 != 0 {
+				if from < pos {
+					_ = unix.Fadvise(int(fd), from, pos-from, unix.FADV_DONTNEED) // only a hint
+				}
+				from = pos + pageSize
+			}
+		}
+	}
 }

@@ -1,14 +1,12 @@
-package inspect
+package indexstats
 
 import (
 	"errors"
 	"io/fs"
 	"path/filepath"
-	"strconv"
 
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
 
@@ -22,7 +20,7 @@ type Residency struct {
 	Kinds     []KindResidency `json:"kinds"`
 }
 
-// FileResidency describes how much of one file is in the page cache.
+// FileResidency describes how much of one file is in the page cache. It ignores preallocated space.
 type FileResidency struct {
 	File     string `json:"file"`
 	Kind     string `json:"kind"` // "index", "timeindex", "txnindex" or "log"
@@ -54,13 +52,10 @@ func (k KindResidency) Percent() float64 {
 
 const stripParts = 64
 
-// ResidencyGoal is the share of index pages, in percent, below which lookups are likely to wait for the disk.
-const ResidencyGoal = 90
-
 var residencyKinds = []string{"index", "timeindex", "txnindex", "log"}
 
-// CacheResidency asks the kernel which pages of a partition's files are cached, without reading them. If visit is not
-// nil, it is called for every file, and Residency.Files stays empty. Errors come from the disk or the callback.
+// CacheResidency asks the kernel which pages of a partition's files are cached. If visit is not nil, it is called for
+// every file, and Residency.Files stays empty. Errors come from the disk or the callback.
 func CacheResidency(fsys vfs.FS, t target.Target, visit func(FileResidency) error) (*Residency, error) {
 	f, err := rawlog.ListDir(fsys, t.Dir)
 	if err != nil {
@@ -77,7 +72,8 @@ func CacheResidency(fsys vfs.FS, t target.Target, visit func(FileResidency) erro
 			if !f.Files[base].Has("."+kind) || !t.Selects(base) {
 				continue
 			}
-			file, err := fileResidency(fsys, filepath.Join(t.Dir, layout.FileName(base, "."+kind)), kind)
+			active := len(f.Logs) == 0 || base >= f.Logs[len(f.Logs)-1]
+			file, err := fileResidency(fsys, path(t.Dir, base, "."+kind), active)
 			if errors.Is(err, fs.ErrNotExist) {
 				continue
 			}
@@ -94,6 +90,25 @@ func CacheResidency(fsys vfs.FS, t target.Target, visit func(FileResidency) erro
 	return r, nil
 }
 
+// Indexes returns the sum of the offset and time indexes.
+func (r *Residency) Indexes() (sum KindResidency) {
+	for _, k := range r.Kinds {
+		if entrySizes["."+k.Kind] > 0 {
+			sum.Merge(k)
+		}
+	}
+	return sum
+}
+
+// Merge adds the files of o.
+func (k *KindResidency) Merge(o KindResidency) {
+	k.Files += o.Files
+	k.Bytes += o.Bytes
+	k.Pages += o.Pages
+	k.Resident += o.Resident
+	k.Unknown += o.Unknown
+}
+
 func (k *KindResidency) add(file FileResidency) {
 	k.Files++
 	k.Bytes += file.Bytes
@@ -105,8 +120,8 @@ func (k *KindResidency) add(file FileResidency) {
 	k.Resident += file.Resident
 }
 
-func fileResidency(fsys vfs.FS, name, kind string) (FileResidency, error) {
-	out := FileResidency{File: name, Kind: kind, Resident: -1}
+func fileResidency(fsys vfs.FS, name string, active bool) (FileResidency, error) {
+	out := FileResidency{File: name, Kind: filepath.Ext(name)[1:], Resident: -1}
 	f, err := fsys.Open(name)
 	if err != nil {
 		return out, err
@@ -116,7 +131,9 @@ func fileResidency(fsys vfs.FS, name, kind string) (FileResidency, error) {
 	if err != nil {
 		return out, err
 	}
-	out.Bytes = info.Size()
+	if out.Bytes, err = usedBytes(f, name, info, active); err != nil {
+		return out, err
+	}
 	out.Pages = (out.Bytes + pageSize - 1) / pageSize
 	fd, ok := f.Fd()
 	switch {
@@ -167,52 +184,3 @@ func (c *stripCounter) strip() []int8 {
 	}
 	return out
 }
-
-// Advice is one setting that would make the indexes smaller.
-type Advice struct {
-	Setting    string `json:"setting"`
-	IndexBytes int64  `json:"indexBytesOnDisk"` // estimated size, rounded up to whole pages
-	Now        int64  `json:"indexBytesNow"`
-	Cost       string `json:"cost"`
-}
-
-// CacheAdvice estimates the size of a partition's indexes under other settings. Each file is rounded up to whole pages,
-// because the cache holds nothing smaller.
-func CacheAdvice(s *Statistics) []Advice {
-	now := int64(0)
-	for _, g := range s.Segments {
-		now += pagesOf(g.OffsetEntries*8) + pagesOf(g.TimeEntries*12)
-	}
-	if now == 0 || len(s.Segments) == 0 {
-		return nil
-	}
-	var out []Advice
-	interval := max(s.IndexIntervalBytes, 1)
-	for _, factor := range []int64{2, 4} {
-		bytes := int64(0)
-		for _, g := range s.Segments {
-			bytes += pagesOf(g.OffsetEntries*8/factor) + pagesOf(g.TimeEntries*12/factor)
-		}
-		out = append(out, Advice{
-			Setting: "index.interval.bytes=" + strconv.FormatInt(interval*factor, 10), IndexBytes: bytes, Now: now,
-			Cost: "fetches scan up to " + strconv.FormatInt(factor, 10) + " times as much for their offset; new segments only",
-		})
-	}
-	if len(s.Segments) > 4 {
-		bytes := int64(0)
-		for i := 0; i < len(s.Segments); i += 4 {
-			var offsets, times int64
-			for _, g := range s.Segments[i:min(i+4, len(s.Segments))] {
-				offsets, times = offsets+g.OffsetEntries, times+g.TimeEntries
-			}
-			bytes += pagesOf(offsets*8) + pagesOf(times*12)
-		}
-		out = append(out, Advice{
-			Setting: "segment.bytes and segment.ms 4 times as large (fewer segments)", IndexBytes: bytes, Now: now,
-			Cost: "retention deletes in larger steps; new segments only",
-		})
-	}
-	return out
-}
-
-func pagesOf(bytes int64) int64 { return (bytes + pageSize - 1) / pageSize * pageSize }

@@ -1,0 +1,111 @@
+package indexstats
+
+import (
+	"cmp"
+	"io/fs"
+	"path/filepath"
+	"syscall"
+
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// entrySizes lists the indexes that a broker preallocates.
+var entrySizes = map[string]int64{layout.OffsetIndex: index.OffsetEntrySize, layout.TimeIndex: index.TimeEntrySize}
+
+func path(dir string, base int64, suffix string) string {
+	return filepath.Join(dir, layout.FileName(base, suffix))
+}
+
+// UsedBytes returns the size of a segment's file without its preallocated space, or -1 if the file does not exist. For
+// a preallocated .log file, the result is rounded up to a block.
+func UsedBytes(fsys vfs.FS, name string, active bool) (int64, error) {
+	info, err := fsys.Stat(name)
+	if err != nil {
+		return -1, rawlog.IgnoreAbsent(err)
+	}
+	if !mayBePadded(info, active) {
+		return info.Size(), nil
+	}
+	f, err := fsys.Open(name)
+	if err != nil {
+		return -1, rawlog.IgnoreAbsent(err)
+	}
+	defer f.Close()
+	return usedBytes(f, name, info, active)
+}
+
+// mayBePadded also covers a sparse file of an inactive segment, which a crash during a roll can leave behind.
+func mayBePadded(info fs.FileInfo, active bool) bool {
+	stat, ok := info.Sys().(*syscall.Stat_t)
+	return active || ok && stat.Blocks*512 < info.Size()
+}
+
+func usedBytes(f vfs.File, name string, info fs.FileInfo, active bool) (int64, error) {
+	if !mayBePadded(info, active) {
+		return info.Size(), nil
+	}
+	end, width := rawlog.DataEnd(f, info.Size()), entrySizes[filepath.Ext(name)]
+	if width == 0 || end == info.Size() && !active {
+		return end, nil
+	}
+	rawlog.DisableReadAhead(f)
+	defer preserveResidency(f, end)()
+	entries, err := rawlog.CountEntries(f, end, width)
+	return entries * width, err
+}
+
+// Measure returns the statistics of the selected segments from the sizes of their files. It reads no batches, and
+// leaves the residency unknown. Errors come from the disk.
+func Measure(fsys vfs.FS, t target.Target, cfg commitlog.Config) (Stats, error) {
+	st := New(cfg)
+	listing, err := rawlog.ListDir(fsys, t.Dir)
+	if err != nil {
+		return st, err
+	}
+	for i, base := range listing.Logs {
+		if !t.Selects(base) {
+			continue
+		}
+		active := listing.NextBase(i) < 0
+		log, logErr := UsedBytes(fsys, path(t.Dir, base, layout.Log), active)
+		offsets, offsetsErr := UsedBytes(fsys, path(t.Dir, base, layout.OffsetIndex), active)
+		times, timesErr := UsedBytes(fsys, path(t.Dir, base, layout.TimeIndex), active)
+		if err := cmp.Or(logErr, offsetsErr, timesErr); err != nil {
+			return st, err
+		}
+		st.AddSegment(Segment{Dir: t.Dir, BaseOffset: base, SizeBytes: log, Active: active, NoIndex: min(offsets, times) < 0,
+			OffsetEntries: offsets / index.OffsetEntrySize, TimeEntries: times / index.TimeEntrySize})
+	}
+	return st, nil
+}
+
+// Config returns the config of a target's topic. If segment.index.bytes is unknown because the broker's properties are
+// missing, it takes the size to which the broker has preallocated the active indexes.
+func Config(fsys vfs.FS, t target.Target, settings *target.Settings) commitlog.Config {
+	cfg, set := settings.Topic(t)
+	if set["segment.index.bytes"] != "" || settings.HasProperties() || t.OnlyInBucket() {
+		return cfg
+	}
+	listing, err := rawlog.ListDir(fsys, t.Dir)
+	if err != nil || len(listing.Logs) == 0 {
+		return cfg
+	}
+	base := listing.Logs[len(listing.Logs)-1]
+	name := path(t.Dir, base, layout.OffsetIndex)
+	offsets, offsetsErr := rawlog.FileSize(fsys, name)
+	times, timesErr := rawlog.FileSize(fsys, path(t.Dir, base, layout.TimeIndex))
+	limit := max(offsets, times)
+	if cmp.Or(offsetsErr, timesErr) != nil || limit == int64(cfg.SegmentIndexBytes) ||
+		limit-min(offsets, times) >= index.TimeEntrySize {
+		return cfg
+	}
+	if used, err := UsedBytes(fsys, name, true); err == nil && 0 <= used && used+index.OffsetEntrySize <= offsets {
+		cfg.SegmentIndexBytes = int32(limit)
+	}
+	return cfg
+}
