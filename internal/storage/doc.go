@@ -4,6 +4,7 @@
 //   - layout: the names of directories and files
 //   - logconfig: the topic configs of a log
 //   - filecache: the limit on open files
+//   - readpool: parallel disk reads for requests, and their limits
 //   - batchlog: reads a .log file that may be corrupt
 //   - index: .index, .timeindex and .txnindex
 //   - summary: the smallest and largest timestamp of each block of a log, to cover gaps in the time index

@@ -86,7 +86,7 @@ func (m *Manager) getOrCreate(a *applyState, tp metadata.LocalPartition) (*Parti
 		return p, nil
 	}
 	p = newPartition(tp.Topic.Name, tp.Topic.ID, tp.ID, m.opts.NodeID)
-	p.cluster, p.dirs, p.readers, p.admit = m.cluster, m.opts.Dirs, m.readers, m.opts.Admit
+	p.cluster, p.dirs, p.readers, p.pool, p.admit = m.cluster, m.opts.Dirs, m.readers, m.pool, m.opts.Admit
 	p.logger = m.opts.Logger
 	log, err := a.created[name].Log, a.created[name].Err
 	var offline *logdir.OfflineError

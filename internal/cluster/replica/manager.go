@@ -15,6 +15,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/logdir"
+	"tidemark/internal/storage/readpool"
 )
 
 // TopicConfig has the configs of a topic that its partitions use.
@@ -56,6 +57,7 @@ type Manager struct {
 	opts    Options
 	cluster *replication // nil on a single node
 	readers *remoteReaders
+	pool    *readpool.Pool
 
 	changeMu locks.Mutex // held while roles change; taken before mu
 	applied  atomic.Bool // an image was applied
@@ -75,7 +77,7 @@ func NewManager(o Options) *Manager {
 	}
 	m := &Manager{opts: o, partitions: map[kafka.TopicPartition]*Partition{},
 		byID: map[kafka.TopicIDPartition]*Partition{}}
-	m.readers = newRemoteReaders(m)
+	m.readers, m.pool = newRemoteReaders(m), readpool.New(o.Logger)
 	if o.Cluster != nil {
 		m.cluster = newReplication(m)
 	}

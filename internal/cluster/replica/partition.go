@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/logdir"
+	"tidemark/internal/storage/readpool"
 	"tidemark/internal/storage/restore"
 )
 
@@ -30,7 +31,9 @@ type Partition struct {
 	cluster *replication    // nil on a single node
 	dirs    *logdir.Manager // nil outside a Manager
 	readers *remoteReaders  // nil outside a Manager
-	admit   AdmitFunc       // nil without remote storage
+	pool    *readpool.Pool  // nil outside a Manager
+	streams *readpool.Streams
+	admit   AdmitFunc // nil without remote storage
 
 	mu    locks.RWMutex // guards the fields up to hwMu
 	state State
@@ -103,7 +106,7 @@ type State struct {
 func newPartition(topic string, id kafka.UUID, partition, nodeID int32) *Partition {
 	return &Partition{Topic: topic, TopicID: id, ID: partition, nodeID: nodeID,
 		logger: slog.New(slog.DiscardHandler), state: noState(), watchers: map[anyWatcher]struct{}{},
-		spawn: func(flush func()) { go flush() }}
+		spawn: func(flush func()) { go flush() }, streams: new(readpool.Streams)}
 }
 
 // noState is the state before the first metadata image.

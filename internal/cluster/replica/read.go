@@ -27,6 +27,8 @@ type ReadRequest struct {
 	Repairs bool
 	// Rack and Listener are the consumer's rack and the listener that it connects to.
 	Rack, Listener string
+	// Partitions is the number of partitions in the fetch, which share a limit on read-ahead. It may be 0.
+	Partitions int
 
 	// The remaining fields apply only to followers.
 	BrokerEpoch    int64 // -1 skips the check
@@ -83,6 +85,7 @@ func (p *Partition) Read(r ReadRequest) (ReadResult, error) {
 		}
 		slice.Release() // of an earlier attempt
 		slice, err = log.Read(r.Offset, commitlog.ReadOptions{
+			Pool: p.pool, Streams: p.streams, ReadAheadBytes: r.readAheadBytes(),
 			MaxBytes: r.MaxBytes, MinOneBatch: r.MinOneBatch, Isolation: r.Isolation, UpTo: plan.upTo})
 		if plan.result.Slice = slice; r.Replica >= 0 && slice.SizeBytes > 0 {
 			plan.result.Expiry = p.expiryBounds(log)

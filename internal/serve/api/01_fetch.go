@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/serve/fetchsession"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/readpool"
 )
 
 // Fetch (1).
@@ -200,6 +201,7 @@ func (a *API) readAll(f *fetchState) (response []protocol.FetchPartitionResponse
 	}
 	f.endpoints = nil
 	response = make([]protocol.FetchPartitionResponse, len(f.wanted))
+	stopwatch := readpool.NewStopwatch(a.Clock, len(f.wanted))
 	for i := range f.wanted {
 		w := &f.wanted[i]
 		if w.unread {
@@ -217,8 +219,24 @@ func (a *API) readAll(f *fetchState) (response []protocol.FetchPartitionResponse
 		}
 		left = max(0, left-w.SizeBytes)
 		response[i] = result
+		if (w.SizeBytes > 0 || w.Request.FetchOffset < result.HighWatermark) && stopwatch.Slow(i, w.SizeBytes) {
+			f.prefetch(f.wanted[i+1:], left, minOne)
+		}
 	}
 	return response, bytes, immediate
+}
+
+// prefetch loads the partitions that readAll has yet to read, in parallel.
+func (f *fetchState) prefetch(rest []fetchPartition, left int, minOne bool) {
+	var reads replica.Prefetch
+	for i := range rest {
+		if w := &rest[i]; w.err == nil {
+			r := f.readRequest(w)
+			r.MaxBytes = min(r.MaxBytes, f.limits.partition)
+			reads.Add(w.Replica, r)
+		}
+	}
+	reads.Run(left, minOne)
 }
 
 // failedResult returns the response for a partition that could not be read. KAFKA_STORAGE_ERROR was added in v6.
@@ -277,7 +295,7 @@ func (f *fetchState) readRequest(w *fetchPartition) replica.ReadRequest {
 	return replica.ReadRequest{Offset: w.Request.FetchOffset, LeaderEpoch: w.Request.CurrentLeaderEpoch,
 		LastFetchedEpoch: w.Request.LastFetchedEpoch, MaxBytes: int(w.Request.MaxBytes),
 		Isolation: commitlog.Isolation(f.request.IsolationLevel), Replica: f.request.ReplicaID,
-		AnyReplica: f.c.version() >= nearestFetch, BrokerEpoch: f.request.ReplicaEpoch,
+		AnyReplica: f.c.version() >= nearestFetch, BrokerEpoch: f.request.ReplicaEpoch, Partitions: len(f.wanted),
 		RefusesTruncation: w.Request.RefusesTruncation,
 		Repairs:           f.c.replicates && f.request.ReplicaID == replica.DebuggingReplica,
 		LogStartOffset:    w.Request.LogStartOffset, Waited: f.waited, Rack: f.request.RackID, Listener: f.c.caller.Listener}

@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/readpool"
 	"tidemark/internal/storage/tier/bucket"
 )
 
@@ -43,50 +44,80 @@ func (a *API) listOffsets(c *call, request *kmsg.ListOffsetsRequest) {
 	go a.lookUpRemote(c, request, response, remote)
 }
 
+// offsetLookup is a ListOffsets entry that may have to read a disk or remote storage.
+type offsetLookup struct {
+	partition *replica.Partition
+	query     replica.OffsetQuery
+	requested offsetRequest
+	result    *offsetResult // points into the response
+
+	found commitlog.TimestampOffset
+	err   error
+}
+
 // localOffsets resolves the entries that need no remote storage, and returns the others.
-func (a *API) localOffsets(c *call, request *kmsg.ListOffsetsRequest) (_ kmsg.Response, remote []*remoteLookup) {
+func (a *API) localOffsets(c *call, request *kmsg.ListOffsetsRequest) (_ kmsg.Response, remote []*offsetLookup) {
 	switch {
 	case request.IsolationLevel != 0 && request.IsolationLevel != int8(commitlog.ReadCommitted):
-		return eachOffset(c, request, func(_ string, p offsetRequest) offsetResult {
-			return a.noOffset(c, request, p, kerr.UnknownServerError)
+		return eachOffset(c, request, func(_ string, p offsetRequest, out *offsetResult, _ bool) {
+			*out = a.noOffset(c, request, p, kerr.UnknownServerError)
 		}), nil
 	case request.Version == 0:
-		return eachOffset(c, request, func(topic string, p offsetRequest) offsetResult {
-			return a.legacyOffsets(c, request, topic, p)
-		}), nil
+		return a.legacyOffsets(c, request), nil
 	}
 	response := newResponse[*kmsg.ListOffsetsResponse](request)
+	var lookups []*offsetLookup
 	for _, t := range askedOffsets(request) {
 		out := kmsg.NewListOffsetsResponseTopic()
 		out.Topic, out.Partitions = t.name, make([]offsetResult, len(t.partitions))
 		for i, p := range t.partitions {
-			var later *remoteLookup
+			var later *offsetLookup
 			if asked := p.value; asked.twice && a.allowedTopic(c, auth.Describe, t.name) {
 				out.Partitions[i] = a.noOffset(c, request, asked.requested, kerr.InvalidRequest)
 			} else if out.Partitions[i], later = a.listOffset(c, request, t.name, asked.requested); later != nil {
-				later.result, remote = &out.Partitions[i], append(remote, later)
+				later.result, lookups = &out.Partitions[i], append(lookups, later)
 			}
 		}
 		response.Topics = append(response.Topics, out)
 	}
+	a.runLookups(lookups, func(l *offsetLookup) { l.found, l.err = a.lookUp(l.partition, l.query) })
+	for _, l := range lookups {
+		if errors.Is(l.err, commitlog.ErrRemote) {
+			remote = append(remote, l)
+		} else {
+			*l.result = a.foundOffset(c, request, l.requested, l.found, l.err)
+		}
+	}
 	return response, remote
 }
 
+// runLookups runs the lookups in order until one has waited for a disk, and then the rest in parallel.
+func (a *API) runLookups(lookups []*offsetLookup, run func(*offsetLookup)) {
+	stopwatch := readpool.NewStopwatch(a.Clock, len(lookups))
+	for i, l := range lookups {
+		if run(l); stopwatch.Slow(i, 0) {
+			rest := lookups[i+1:]
+			readpool.Each(len(rest), func(i int) *readpool.Disk { return rest[i].partition.Disk() },
+				func(i int) { run(rest[i]) })
+			return
+		}
+	}
+}
+
 // eachOffset builds a result for every entry of a request, including duplicates. It returns nil if the duplicates would
-// take too much memory.
-func eachOffset(c *call, request *kmsg.ListOffsetsRequest, handle func(topic string, p offsetRequest) offsetResult,
-) kmsg.Response {
+// take too much memory, so handle must complete the result of a duplicate before it returns.
+func eachOffset(c *call, request *kmsg.ListOffsetsRequest,
+	handle func(topic string, p offsetRequest, out *offsetResult, duplicate bool)) kmsg.Response {
 	response := newResponse[*kmsg.ListOffsetsResponse](request)
 	seen := seenNames[partitionKey]{}
 	for _, t := range request.Topics {
 		out := kmsg.NewListOffsetsResponseTopic()
-		out.Topic = t.Topic
-		for _, p := range t.Partitions {
-			one := handle(t.Topic, p)
-			if seen.seenBefore(partitionKey{topic: t.Topic, partition: p.Partition}) && !c.chargeRepeat(memoryOf(&one)) {
+		out.Topic, out.Partitions = t.Topic, make([]offsetResult, len(t.Partitions))
+		for i, p := range t.Partitions {
+			one, duplicate := &out.Partitions[i], seen.seenBefore(partitionKey{topic: t.Topic, partition: p.Partition})
+			if handle(t.Topic, p, one, duplicate); duplicate && !c.chargeRepeat(memoryOf(one)) {
 				return nil
 			}
-			out.Partitions = append(out.Partitions, one)
 		}
 		response.Topics = append(response.Topics, out)
 	}
@@ -123,8 +154,8 @@ func (a *API) noOffset(c *call, request *kmsg.ListOffsetsRequest, in offsetReque
 
 // listOffset returns either the response for a partition, or the lookup that will find it.
 func (a *API) listOffset(c *call, request *kmsg.ListOffsetsRequest, topic string, in offsetRequest,
-) (offsetResult, *remoteLookup) {
-	reject := func(err error) (offsetResult, *remoteLookup) { return a.noOffset(c, request, in, err), nil }
+) (offsetResult, *offsetLookup) {
+	reject := func(err error) (offsetResult, *offsetLookup) { return a.noOffset(c, request, in, err), nil }
 	if !a.allowedTopic(c, auth.Describe, topic) {
 		return reject(kerr.TopicAuthorizationFailed)
 	}
@@ -141,10 +172,10 @@ func (a *API) listOffset(c *call, request *kmsg.ListOffsetsRequest, topic string
 	}
 	q := replica.OffsetQuery{Timestamp: in.Timestamp, LeaderEpoch: epoch, Replica: request.ReplicaID,
 		Isolation: commitlog.Isolation(request.IsolationLevel)}
-	found, err := a.lookUp(p, q)
-	if errors.Is(err, commitlog.ErrRemote) {
-		return offsetResult{}, &remoteLookup{partition: p, query: q, requested: in}
+	if q.Timestamp != replica.Latest && q.Timestamp != replica.Earliest { // these two need no I/O
+		return offsetResult{}, &offsetLookup{partition: p, query: q, requested: in}
 	}
+	found, err := p.ListOffset(q)
 	return a.foundOffset(c, request, in, found, err), nil
 }
 
@@ -202,24 +233,46 @@ func (a *API) recordLookup(p *replica.Partition, q replica.OffsetQuery, found co
 }
 
 // legacyOffsets handles version 0.
-func (a *API) legacyOffsets(c *call, request *kmsg.ListOffsetsRequest, topic string, in offsetRequest) offsetResult {
-	if !a.allowedTopic(c, auth.Describe, topic) {
-		return a.noOffset(c, request, in, kerr.TopicAuthorizationFailed)
+func (a *API) legacyOffsets(c *call, request *kmsg.ListOffsetsRequest) kmsg.Response {
+	run := func(l *offsetLookup) {
+		in := l.requested
+		offsets, err := l.partition.LegacyOffsets(in.Timestamp, int(in.MaxNumOffsets), request.ReplicaID)
+		l.result.OldStyleOffsets, l.err = append(l.result.OldStyleOffsets, offsets...), err
 	}
-	out := a.noOffset(c, request, in, nil)
+	var lookups []*offsetLookup
+	response := eachOffset(c, request, func(topic string, in offsetRequest, out *offsetResult, duplicate bool) {
+		p, err := a.legacyPartition(c, topic, in)
+		if *out = a.noOffset(c, request, in, err); err != nil {
+			return
+		}
+		if l := (&offsetLookup{partition: p, requested: in, result: out}); duplicate {
+			run(l)
+			out.ErrorCode = a.reportError(c, l.err)
+		} else {
+			lookups = append(lookups, l)
+		}
+	})
+	if response == nil {
+		return nil
+	}
+	a.runLookups(lookups, run)
+	for _, l := range lookups {
+		l.result.ErrorCode = a.reportError(c, l.err)
+	}
+	return response
+}
+
+// legacyPartition validates an entry of version 0, and returns its partition.
+func (a *API) legacyPartition(c *call, topic string, in offsetRequest) (*replica.Partition, error) {
+	if !a.allowedTopic(c, auth.Describe, topic) {
+		return nil, kerr.TopicAuthorizationFailed
+	}
 	if in.Timestamp < replica.Earliest {
-		out.ErrorCode = a.reportError(c, kerr.UnsupportedVersion)
-		return out
+		return nil, kerr.UnsupportedVersion
 	}
 	p, err := a.partitionByName(topic, in.Partition)
 	if err == nil && in.MaxNumOffsets < 0 {
-		err = kerr.UnknownServerError
+		return nil, kerr.UnknownServerError
 	}
-	if err == nil {
-		var offsets []int64
-		offsets, err = p.LegacyOffsets(in.Timestamp, int(in.MaxNumOffsets), request.ReplicaID)
-		out.OldStyleOffsets = append(out.OldStyleOffsets, offsets...)
-	}
-	out.ErrorCode = a.reportError(c, err)
-	return out
+	return p, err
 }

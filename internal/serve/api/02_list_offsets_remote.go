@@ -12,20 +12,9 @@ import (
 	"tidemark/internal/storage/tier/bucket"
 )
 
-// remoteLookup is a ListOffsets entry whose result may be in remote storage.
-type remoteLookup struct {
-	partition *replica.Partition
-	query     replica.OffsetQuery
-	requested offsetRequest
-	result    *offsetResult // points into the response
-
-	found commitlog.TimestampOffset
-	err   error
-}
-
 // lookUpRemote completes a response and sends it. It runs a few lookups at a time, so that a request for many
 // partitions does not fill the broker's remote read queue.
-func (a *API) lookUpRemote(c *call, request *kmsg.ListOffsetsRequest, response kmsg.Response, all []*remoteLookup) {
+func (a *API) lookUpRemote(c *call, request *kmsg.ListOffsetsRequest, response kmsg.Response, all []*offsetLookup) {
 	settings := a.Replicas.TierSettings()
 	timeout := settings.LookupTimeout
 	if request.Version >= 10 && request.TimeoutMillis > 0 {

@@ -63,11 +63,15 @@ func newTestBroker(t testing.TB) *testBroker {
 
 func newTestBrokerWith(t testing.TB, tier commitlog.RemoteLogSource, change func(*replica.Options)) *testBroker {
 	t.Helper()
+	return newTestBrokerOn(t, vfs.NewMem(), func() time.Time { return time.UnixMilli(baseTime) }, tier, change)
+}
+
+func newTestBrokerOn(t testing.TB, fsys vfs.FS, clock func() time.Time, tier commitlog.RemoteLogSource,
+	change func(*replica.Options)) *testBroker {
+	t.Helper()
 	w := &testBroker{t: t, image: metadata.NewImage(), conn: &protocol.Conn{ID: 1, Listener: "PLAINTEXT",
 		Remote: netip.MustParseAddrPort("127.0.0.1:9")}}
 	w.loader = metadata.NewLoader(w.image)
-	clock := func() time.Time { return time.UnixMilli(baseTime) }
-	fsys := vfs.NewMem()
 	dirs, err := logdir.Open(logdir.Options{FS: fsys, Dirs: []string{"/data"}, Settings: logdir.DefaultSettings(),
 		Clock: clock, NewID: func() kafka.UUID { return kafka.UUID{9} }, Scheduler: idle{}, Tier: tier,
 		Files: filecache.New(fsys, 1000), Pages: index.NewCache(1 << 20)})

@@ -36,8 +36,10 @@ func (d *deliveries) Read(_ sharestate.Key, _ int32, done func(sharestate.State,
 
 func (d *deliveries) Write(_ sharestate.Key, _ sharestate.State, done func(error)) { d.writes <- done }
 
-func newDeliveries(t *testing.T) *deliveries {
-	d := &deliveries{testBroker: newTestBroker(t), writes: make(chan func(error), 10)}
+func newDeliveries(t *testing.T) *deliveries { return newDeliveriesOn(t, newTestBroker(t)) }
+
+func newDeliveriesOn(t *testing.T, w *testBroker) *deliveries {
+	d := &deliveries{testBroker: w, writes: make(chan func(error), 10)}
 	d.replay(&metadata.FeatureLevelRecord{Name: shareVersionFeature, FeatureLevel: 1},
 		&metadata.RegisterBrokerRecord{BrokerID: other,
 			EndPoints: []metadata.Endpoint{{Name: "PLAINTEXT", Host: "other", Port: 9092}}})

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/readpool"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -33,6 +34,12 @@ type ReadOptions struct {
 	Isolation Isolation
 	// SizeOnly skips the verification, for a caller that does not use the bytes.
 	SizeOnly bool
+
+	// Pool, if set, loads and limits the local data that is not cached. Streams must then hold the readers of this log,
+	// and those that read sequentially get up to ReadAheadBytes of read-ahead.
+	Pool           *readpool.Pool
+	Streams        *readpool.Streams
+	ReadAheadBytes int64
 }
 
 // Slice is a byte range in a segment. It starts with a batch, and its last batch may be incomplete. It stays valid
@@ -48,7 +55,8 @@ type Slice struct {
 	// nil for ReadUncommitted and never nil for ReadCommitted.
 	AbortedTxns []index.AbortedTxn
 
-	segment *segment.Segment
+	segment         *segment.Segment
+	firstBatchBytes int // set only with SizeOnly
 }
 
 // Release drops the reference on the segment. It may be called more than once.
@@ -134,7 +142,7 @@ func (r *Reader) readSegment(v *logView, i int, offset, upTo int64, o ReadOption
 	if err := s.RetryUnreadable(); err != nil {
 		return out, false, err
 	}
-	part, err := v.findIn(i, offset, upTo, end, o)
+	part, err := v.findIn(i, offset, upTo, end, o, func(part readPart) { r.load(v, i, part, end, o) })
 	if err != nil || part.first.SizeBytes == 0 {
 		return out, false, err
 	}
@@ -144,6 +152,11 @@ func (r *Reader) readSegment(v *logView, i int, offset, upTo int64, o ReadOption
 		}
 	}
 	err = part.fill(&out, s, o)
+	if o.SizeOnly {
+		out.firstBatchBytes = int(part.first.SizeBytes)
+	} else if o.Pool != nil && out.segment != nil && part.verified.Next > 0 { // fresh batches are rarely evicted
+		out.File = readpool.File{File: out.File, Disk: r.Disk(o.Pool)}
+	}
 	return out, err == nil, err
 }
 
@@ -173,8 +186,8 @@ func (p *readPart) fill(out *Slice, s *segment.Segment, o ReadOptions) (err erro
 	return nil
 }
 
-// findIn returns the part of segment i that a read returns.
-func (v *logView) findIn(i int, offset, upTo, end int64, o ReadOptions) (readPart, error) {
+// findIn returns the part of segment i that a read returns. It calls load before it verifies that part.
+func (v *logView) findIn(i int, offset, upTo, end int64, o ReadOptions, load func(readPart)) (readPart, error) {
 	s := v.segments[i]
 	offset = max(offset, s.BaseOffset()) // a read from a gap before s must not skip corruption at its start
 	for bad := int64(-1); ; {
@@ -199,6 +212,7 @@ func (v *logView) findIn(i int, offset, upTo, end int64, o ReadOptions) (readPar
 		if s.Crowded() {
 			part.size = min(part.size, max(maxCopyBytes, at.SizeBytes)) // copyOut returns no more
 		}
+		load(part)
 		part.verified, err = s.Read(at, at.Pos+part.size, end, v.nextOffset(i))
 		if part.size = part.verified.End - at.Pos; err != nil || part.size > 0 {
 			return part, err

@@ -158,7 +158,7 @@ func TestOnlyFreshBatchesSkipVerification(t *testing.T) {
 		v := w.log.view.Load()
 		end, err := v.endOf(v.floor(offset))
 		must.Succeed(t, err)
-		part, err := v.findIn(v.floor(offset), offset, v.end, end, ReadOptions{MaxBytes: 1})
+		part, err := v.findIn(v.floor(offset), offset, v.end, end, ReadOptions{MaxBytes: 1}, func(readPart) {})
 		must.Succeed(t, err)
 		if fresh := part.verified.Next == 0; fresh != want {
 			t.Errorf("offset %d of %d: fresh %v", offset, w.log.EndOffset(), fresh)

@@ -122,7 +122,7 @@ func (t TieredLog) readRemote(v *logView, p *remoteRange, offset int64, o ReadOp
 			}
 		}
 		alone := &logView{segments: []*segment.Segment{s.Segment}, end: d.Next, endPos: d.SizeBytes}
-		part, err := alone.findIn(0, offset, upTo, d.SizeBytes, o)
+		part, err := alone.findIn(0, offset, upTo, d.SizeBytes, o, func(readPart) {})
 		if err != nil {
 			return Slice{}, false, err
 		}

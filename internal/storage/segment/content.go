@@ -7,7 +7,7 @@ type contentInfo struct {
 	holes      []Corruption // see [Segment.SetHoles]; scans and seals do not need them
 	unreadable failedReads
 	verified   bool         // see [Segment.Verified]
-	appends    *lastAppends // nil before the first append; see isFresh
+	appends    *lastAppends // nil before the first append; see Fresh
 	openTxn    *int64       // see [Segment.OpenTxn]
 }
 

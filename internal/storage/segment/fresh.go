@@ -36,8 +36,8 @@ func (w *Writer) noteAppend(pos int64) {
 	w.content.update(func(f *contentInfo) { f.appends = &lastAppends{previous, mark} })
 }
 
-// isFresh reports whether all batches from pos on are fresh.
-func (s *Segment) isFresh(pos int64) bool {
+// Fresh reports whether all batches from pos on are fresh.
+func (s *Segment) Fresh(pos int64) bool {
 	appends := s.content.load().appends
 	if appends == nil || s.size.Load()-pos > freshBytes {
 		return false

@@ -32,7 +32,7 @@ func (s *Segment) Read(first Location, upTo, end, next int64) (VerifiedRange, er
 
 func (s localSegment) read(first Location, upTo, end, next int64) (VerifiedRange, error) {
 	pos := first.Pos
-	if upTo = s.knownCorruption().goodUntil(pos, upTo); upTo == pos || s.isFresh(pos) {
+	if upTo = s.knownCorruption().goodUntil(pos, upTo); upTo == pos || s.Fresh(pos) {
 		return VerifiedRange{End: upTo}, nil
 	}
 	out := VerifiedRange{End: pos}

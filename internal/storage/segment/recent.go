@@ -36,5 +36,5 @@ func (s *Segment) findRecent(offset, end int64) (Location, bool) {
 	t.mu.Lock()
 	at, ok := t.recent.find(offset)
 	t.mu.Unlock()
-	return at, ok && at.Pos+at.SizeBytes <= end && s.isFresh(at.Pos)
+	return at, ok && at.Pos+at.SizeBytes <= end && s.Fresh(at.Pos)
 }

@@ -16,7 +16,7 @@ func (s *Segment) Verify(pos, upTo, end int64) (int64, error) {
 
 // checksumOK verifies the checksum of the scanner's batch, unless the batch is fresh.
 func (s *Segment) checksumOK(sc *scanner) (bool, error) {
-	if s.isFresh(sc.Pos()) {
+	if s.Fresh(sc.Pos()) {
 		return true, nil
 	}
 	if sc.Header().SizeBytes <= readOnceBytes {

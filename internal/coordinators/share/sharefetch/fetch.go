@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/coordinators/share"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/readpool"
 )
 
 // Fetch is one request for records. The caller fills the exported fields and passes it to Manager.Fetch.
@@ -137,6 +138,7 @@ func (f *Fetch) attempt(last bool) bool {
 		return false
 	}
 	d, left, found := f.Acquire, f.MaxBytes, false
+	stopwatch := readpool.NewStopwatch(f.m.Clock, len(f.parts))
 	for i := range f.parts {
 		part := &f.parts[i]
 		if !part.open || d.MaxRecords <= 0 {
@@ -146,6 +148,9 @@ func (f *Fetch) attempt(last bool) bool {
 		left -= part.SizeBytes()
 		for _, r := range part.Acquired {
 			d.MaxRecords -= r.Last - r.First + 1
+		}
+		if d.MaxRecords > 0 && stopwatch.Slow(i, part.SizeBytes()) {
+			f.prefetch(f.parts[i+1:], each, left)
 		}
 	}
 	f.m.Counts.Acquired.Add(f.Acquire.MaxRecords - d.MaxRecords)

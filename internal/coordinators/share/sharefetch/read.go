@@ -14,11 +14,27 @@ import (
 
 func (f *Fetch) readRequest(offset int64, maxBytes int) replica.ReadRequest {
 	r := replica.ReadRequest{Offset: offset, LeaderEpoch: replica.NoEpoch, LastFetchedEpoch: replica.NoEpoch,
-		MaxBytes: maxBytes, Replica: replica.Consumer}
+		MaxBytes: maxBytes, Replica: replica.Consumer, Partitions: len(f.parts)}
 	if f.Config.ReadCommitted {
 		r.Isolation = commitlog.ReadCommitted
 	}
 	return r
+}
+
+// maxPrefetchBytes is small, because a fetch usually reaches its limit on records long before its limit on bytes.
+const maxPrefetchBytes = 1 << 20
+
+// prefetch loads the partitions that an attempt has yet to read, in parallel.
+func (f *Fetch) prefetch(rest []PartitionResult, partitionBytes, left int) {
+	var reads replica.Prefetch
+	for i := range rest {
+		if part := &rest[i]; part.open {
+			if offset, _, open, _ := part.shared.position(f); open {
+				reads.Add(part.Log, f.readRequest(offset, partitionBytes))
+			}
+		}
+	}
+	reads.Run(min(left, maxPrefetchBytes), left == f.MaxBytes)
 }
 
 // position returns the offset to read next and the end of the records in flight. If open is false, the share partition

@@ -1,0 +1,98 @@
+package commitlog
+
+import (
+	"path/filepath"
+
+	"tidemark/internal/storage/readpool"
+	"tidemark/vfs"
+)
+
+// maxOverrunBytes covers what the verification reads past the end of a range.
+const maxOverrunBytes = 128 << 10
+
+// Disk returns the part of a pool that serves the log's directory.
+func (r *Reader) Disk(pool *readpool.Pool) *readpool.Disk {
+	logDir, _ := filepath.Split(r.Dir())
+	return pool.Disk(logDir)
+}
+
+// load brings a part of segment i into the page cache, and starts the read-ahead. The caller holds a reference on the
+// segment. A corrupt segment is left alone, because each read of a bad sector can take seconds.
+func (r *Reader) load(v *logView, i int, part readPart, end int64, o ReadOptions) {
+	s, pos := v.segments[i], part.first.Pos
+	if o.Pool == nil || part.size < part.first.SizeBytes || s.Fresh(pos) || s.Corrupt() {
+		return
+	}
+	f, err := s.Pin()
+	if err != nil {
+		return // the verification reports it
+	}
+	defer s.Unpin()
+	if !readpool.CanLoad(f) {
+		return
+	}
+	disk := r.Disk(o.Pool)
+	if readpool.Cold(f, pos, pos+part.size) {
+		disk.Load(f, pos, min(pos+withOverrun(part.size), end))
+	}
+	ahead := readAhead{log: r, view: v, disk: disk, streams: o.Streams, current: i, file: f}
+	ahead.after(pos, part.size, end, o.ReadAheadBytes)
+}
+
+func withOverrun(size int64) int64 { return size + min(size, maxOverrunBytes) }
+
+// Extent is the byte range that a read would return. It holds no reference on its segment.
+type Extent struct {
+	SizeBytes, FirstBatchBytes int
+
+	log     *Reader
+	view    *logView
+	segment int
+	pos     int64
+}
+
+// Locate does the index searches of a Read, so that the Read finds their pages cached. The result includes the whole
+// first batch. It is empty if there are no local records, or after an error, which is left to the Read to report.
+func (r *Reader) Locate(offset int64, o ReadOptions) Extent {
+	v := r.view.Load()
+	if offset < max(v.start.Offset, v.segments[0].BaseOffset()) {
+		return Extent{}
+	}
+	s, err := r.readView(v, offset, ReadOptions{MaxBytes: o.MaxBytes, MinOneBatch: true, UpTo: o.UpTo, SizeOnly: true})
+	if err != nil || s.SizeBytes == 0 {
+		return Extent{}
+	}
+	if o.Isolation == ReadCommitted { // an empty read searches the transaction indexes, but scans no records
+		_, _ = r.readView(v, offset, ReadOptions{UpTo: o.UpTo, Isolation: ReadCommitted, SizeOnly: true})
+	}
+	return Extent{SizeBytes: s.SizeBytes, FirstBatchBytes: s.firstBatchBytes,
+		log: r, view: v, segment: v.floor(s.SegmentBase), pos: s.Pos}
+}
+
+// Prefetch brings the first SizeBytes of the extent into the page cache, unless its segment is gone.
+func (e Extent) Prefetch(disk *readpool.Disk) {
+	if size := int64(e.SizeBytes); size > 0 {
+		e.log.withFile(e.view, e.segment, func(f vfs.File, end int64) {
+			if readpool.Cold(f, e.pos, e.pos+size) {
+				disk.Prefetch(f, e.pos, min(e.pos+withOverrun(size), end))
+			}
+		})
+	}
+}
+
+// withFile calls use with the .log file of segment i and its length, unless the file is unavailable.
+func (r *Reader) withFile(v *logView, i int, use func(f vfs.File, end int64)) {
+	s := v.segments[i]
+	if !r.acquire(v, s) {
+		return
+	}
+	defer s.Release()
+	end, err := v.endOf(i)
+	if err != nil || s.Crowded() || s.Corrupt() {
+		return
+	}
+	if f, err := s.Pin(); err == nil {
+		defer s.Unpin()
+		use(f, end)
+	}
+}

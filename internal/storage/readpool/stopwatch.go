@@ -1,0 +1,42 @@
+package readpool
+
+import "time"
+
+// Reads from memory take less time than the sum of these.
+const (
+	baseTime         = 200 * time.Microsecond
+	timePerPartition = time.Microsecond
+	timePerByte      = time.Nanosecond
+)
+
+// Stopwatch tells a loop over the partitions of a request when to continue in parallel. It goes by the elapsed time,
+// because that covers inodes, indexes and records alike, and needs no system call. A wrong result costs only CPU time.
+type Stopwatch struct {
+	clock      func() time.Time
+	last       time.Time
+	next, size int
+}
+
+// NewStopwatch starts to measure a loop over the given number of partitions.
+func NewStopwatch(clock func() time.Time, partitions int) Stopwatch {
+	if partitions <= 2 {
+		return Stopwatch{}
+	}
+	return Stopwatch{clock: clock, last: clock(), size: partitions}
+}
+
+// Slow reports whether the loop has waited for a disk since the previous call, and has at least two partitions left.
+// The loop has just read bytes from partition i. It may omit the call for a partition that needed no I/O. Slow returns
+// true at most once.
+func (s *Stopwatch) Slow(i, bytes int) bool {
+	if i+2 >= s.size {
+		return false
+	}
+	now := s.clock()
+	if now.Sub(s.last) > baseTime+time.Duration(i-s.next)*timePerPartition+time.Duration(bytes)*timePerByte {
+		s.size = 0
+		return true
+	}
+	s.last, s.next = now, i+1
+	return false
+}
