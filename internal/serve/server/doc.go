@@ -7,12 +7,11 @@
 //
 // Every resource has a limit: the size of a frame, the memory of a frame that is still arriving, requests in flight per
 // connection, the memory of all requests and responses, connections in total and per address, the rate of new
-// connections, concurrent reads from disk, the time and memory that authentication takes, and the log lines that
-// clients cause.
+// connections, the time and memory that authentication takes, and the log lines that clients cause.
 //
 // A response may contain file ranges. Cached ranges go to the socket through pipes or sendfile, at explicit positions.
-// Cold ranges are first read into buffers, a limited number at a time, so that a slow disk does not delay connections
-// that do not need it. With TLS, all ranges pass through a buffer.
+// Cold ranges are first read into buffers, within the limits of package readpool, so that a slow disk does not delay
+// connections that do not need it. With TLS, all ranges pass through a buffer.
 //
 // Sending from a memory mapping would be cheaper, but every byte ever read would count as resident memory. Raw system
 // calls that bypass Go's scheduler would save CPU at low rates, but one slow disk write could then stall every client.

@@ -79,8 +79,6 @@ type Options struct {
 	ReceiveBufferBytes int
 	// FreeDescriptor frees a descriptor if none is left to accept a connection, and reports whether it could. May be nil.
 	FreeDescriptor func() bool
-	// DiskReads limits how many reads of cold file pages run at once. 0 means 32.
-	DiskReads int
 }
 
 const (
@@ -90,7 +88,6 @@ const (
 	defaultStallTimeout    = 30 * time.Second
 	defaultLoginTimeout    = 30 * time.Second
 	defaultTLSBufferBytes  = 8 << 20
-	defaultDiskReads       = 32
 )
 
 var defaultWindows = quota.Windows{Num: 11, Size: time.Second}
@@ -133,9 +130,6 @@ func (o *Options) fill() error {
 	}
 	if o.TLSBufferBytes <= 0 {
 		o.TLSBufferBytes = defaultTLSBufferBytes
-	}
-	if o.DiskReads <= 0 {
-		o.DiskReads = defaultDiskReads
 	}
 	return nil
 }

@@ -2,10 +2,11 @@ package server
 
 import (
 	"os"
-	"sync/atomic"
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"tidemark/internal/storage/readpool"
 )
 
 const canSendfile = true
@@ -47,39 +48,11 @@ func sendfile(to syscall.RawConn, fd uintptr, pos, n int64) (int64, error) {
 	return sent, err
 }
 
-var pageSize = int64(os.Getpagesize())
-
-// noCachestat is set if the kernel lacks cachestat(2), which was added in Linux 6.5.
-var noCachestat atomic.Bool
-
-// resident reports whether a file range is in the page cache, so that reading it will not block on the disk. The result
-// is a hint, because pages can be loaded or evicted at any time.
-func resident(fd uintptr, pos, n int64) bool {
-	if !noCachestat.Load() {
-		var in unix.CachestatRange
-		var out unix.Cachestat_t
-		in.Off, in.Len = uint64(pos), uint64(n)
-		err := unix.Cachestat(uint(fd), &in, &out, 0)
-		if err == nil {
-			return out.Cache >= uint64((pos+n-1)/pageSize-pos/pageSize+1)
-		}
-		noCachestat.Store(err == unix.ENOSYS)
-	}
-	return probe(fd, pos) && probe(fd, pos+n-1)
-}
-
 // readCached fills b and returns true if the whole range is in the page cache.
 func readCached(fd uintptr, b []byte, pos int64) bool {
 	n, err := unix.Preadv2(int(fd), [][]byte{b}, pos, unix.RWF_NOWAIT)
-	if err != nil && err != unix.EAGAIN && resident(fd, pos, int64(len(b))) { // not every file system has RWF_NOWAIT
+	if err != nil && err != unix.EAGAIN && readpool.Resident(fd, pos, int64(len(b))) { // RWF_NOWAIT is not supported
 		n, err = unix.Pread(int(fd), b, pos)
 	}
 	return err == nil && n == len(b)
-}
-
-// probe reports whether the page at a position is in memory.
-func probe(fd uintptr, pos int64) bool {
-	var b [1]byte
-	_, err := unix.Preadv2(int(fd), [][]byte{b[:]}, pos, unix.RWF_NOWAIT)
-	return err != unix.EAGAIN
 }

@@ -14,5 +14,3 @@ const canSendfile = false
 func sendfile(syscall.RawConn, uintptr, int64, int64) (int64, error) { return 0, errors.ErrUnsupported }
 
 func readCached(uintptr, []byte, int64) bool { return false }
-
-func resident(uintptr, int64, int64) bool { return false }

@@ -28,7 +28,6 @@ type Server struct {
 	limits      *connectionQuotas
 	budget      *budget
 	loginBudget *budget
-	diskReads   chan struct{} // limits concurrent reads from the disk
 	tlsBuffers  chan struct{} // counts the large buffers that tlsWriters hold
 	yields      yieldQueue
 	nextID      atomic.Uint64
@@ -57,7 +56,7 @@ func New(o Options) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{
-		opts: o, limits: newConnectionQuotas(&o), diskReads: make(chan struct{}, o.DiskReads),
+		opts: o, limits: newConnectionQuotas(&o),
 		tlsBuffers: make(chan struct{}, o.TLSBufferBytes/largeTLSBuffer), yields: newYieldQueue(),
 		listeners: make(map[net.Listener]struct{}), conns: make(map[*conn]struct{}),
 	}

@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/storage/readpool"
 	"tidemark/vfs"
 )
 
@@ -176,7 +177,7 @@ func (w *partWriter) file(f vfs.File, pos, n int64) error {
 		chunk := min(n, sendChunk)
 		sent := int64(0)
 		var err error
-		if ok && w.raw != nil && chunk >= copyBelow && resident(fd, pos, chunk) {
+		if ok && w.raw != nil && chunk >= copyBelow && readpool.Resident(fd, pos, chunk) {
 			sent, err = w.send(fd, pos, chunk)
 		}
 		if err == nil && sent == 0 {
@@ -216,16 +217,23 @@ func (w *partWriter) copy(f vfs.File, pos, n int64) error {
 	return w.bytes(b.b)
 }
 
-// readAt reads from a file. Only a limited number of reads that may wait for a disk run at a time.
+// limitedFile is a file whose reads from the disk are limited, such as a [readpool.File].
+type limitedFile interface {
+	ReadCold(p []byte, pos int64) (int, error)
+}
+
+// readAt reads from a file. A cached range does not count towards the file's limit.
 func (w *partWriter) readAt(f vfs.File, b []byte, pos int64) error {
-	if fd, ok := f.Fd(); ok {
-		if readCached(fd, b, pos) {
-			return nil
+	read := f.ReadAt
+	if limited, ok := f.(limitedFile); ok {
+		if fd, ok := f.Fd(); ok {
+			if readCached(fd, b, pos) {
+				return nil
+			}
+			read = limited.ReadCold
 		}
-		w.conn.srv.diskReads <- struct{}{}
-		defer func() { <-w.conn.srv.diskReads }()
 	}
-	n, err := f.ReadAt(b, pos)
+	n, err := read(b, pos)
 	switch {
 	case n == len(b):
 		return nil

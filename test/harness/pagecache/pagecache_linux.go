@@ -1,0 +1,76 @@
+package pagecache
+
+import (
+	"os"
+	"testing"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	"tidemark/vfs"
+)
+
+// DiskDir creates a directory on a real disk, because the temporary directory may be in memory, where files never
+// get cold.
+func DiskDir(t *testing.T) string {
+	t.Helper()
+	for _, parent := range []string{os.TempDir(), ".", "/var/tmp"} {
+		var fs unix.Statfs_t
+		if err := unix.Statfs(parent, &fs); err != nil || fs.Type == unix.TMPFS_MAGIC || fs.Type == unix.RAMFS_MAGIC {
+			continue
+		}
+		dir, err := os.MkdirTemp(parent, "cold-*.test")
+		if err != nil {
+			continue
+		}
+		t.Cleanup(func() { _ = os.RemoveAll(dir) })
+		return dir
+	}
+	t.Fatal("no folder on a disk can be written: set TMPDIR to one")
+	return ""
+}
+
+// Drop makes a file of n bytes cold.
+func Drop(t *testing.T, f vfs.File, n int) {
+	t.Helper()
+	fd, _ := f.Fd()
+	if err := unix.Fsync(int(fd)); err != nil {
+		t.Fatal(err)
+	}
+	// The kernel keeps pages that are in use, so repeat until all are gone.
+	for end := time.Now().Add(time.Minute); ; {
+		if time.Now().After(end) {
+			t.Fatal("the kernel keeps the pages of the file")
+		}
+		if err := unix.Fadvise(int(fd), 0, 0, unix.FADV_DONTNEED); err != nil {
+			t.Fatal(err)
+		}
+		if Count(t, fd, n) == 0 {
+			return
+		}
+	}
+}
+
+// Count counts the pages of a file of n bytes that are in memory, in a way that every kernel knows.
+func Count(t *testing.T, fd uintptr, n int) int {
+	t.Helper()
+	data, err := unix.Mmap(int(fd), 0, n, unix.PROT_READ, unix.MAP_SHARED)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pages := make([]byte, (n+os.Getpagesize()-1)/os.Getpagesize())
+	_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&data[0])), uintptr(n),
+		uintptr(unsafe.Pointer(&pages[0])))
+	if err := unix.Munmap(data); err != nil {
+		t.Fatal(err)
+	}
+	if errno != 0 {
+		t.Fatal(errno)
+	}
+	cached := 0
+	for _, p := range pages {
+		cached += int(p & 1)
+	}
+	return cached
+}
