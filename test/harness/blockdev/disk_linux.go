@@ -5,6 +5,8 @@ import (
 	"maps"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -45,24 +47,28 @@ type Disk struct {
 // New formats and mounts a disk, which is released when the test ends.
 func New(t testing.TB, fileSystem FileSystem) *Disk {
 	t.Helper()
-	if !isolated() {
-		t.Fatal("TestMain must call blockdev.Isolate")
-	}
+	return newDisk(t, fileSystem, fuse.MountOptions{})
+}
+
+func newDisk(t testing.TB, fileSystem FileSystem, options fuse.MountOptions, mkfsArgs ...string) *Disk {
+	t.Helper()
+	RequireIsolation(t)
 	d := &Disk{Dir: t.TempDir(), fileSystem: fileSystem, file: &imageFile{contents: image{}}}
-	d.path = serve(t, d.file)
+	d.path = serve(t, d.file, options)
 	t.Cleanup(func() { d.unmount(t) })
-	run(t, "mkfs."+string(fileSystem), append(mkfsOptions[fileSystem], d.path)...)
+	run(t, "mkfs."+string(fileSystem), slices.Concat(mkfsOptions[fileSystem], mkfsArgs, []string{d.path})...)
 	d.mount(t)
 	return d
 }
 
 // serve makes the file available until the test ends, and returns its path.
-func serve(t testing.TB, file *imageFile) string {
+func serve(t testing.TB, file *imageFile, options fuse.MountOptions) string {
 	t.Helper()
 	const name = "image"
 	dir, root := t.TempDir(), &fs.Inode{}
+	options.DirectMountStrict, options.DisableXAttrs, options.MaxWrite = true, true, 1<<20
 	_, err := fs.Mount(dir, root, &fs.Options{
-		MountOptions: fuse.MountOptions{DirectMountStrict: true, DisableXAttrs: true, MaxWrite: 1 << 20},
+		MountOptions: options,
 		AttrTimeout:  new(time.Hour),
 		EntryTimeout: new(time.Hour),
 		OnAdd: func(ctx context.Context) {
@@ -84,11 +90,13 @@ func serve(t testing.TB, file *imageFile) string {
 	return filepath.Join(dir, name)
 }
 
-func run(t testing.TB, program string, args ...string) {
+func run(t testing.TB, program string, args ...string) (output string) {
 	t.Helper()
-	if r := proc.Run(t, "", program, args...); r.Exit != 0 {
+	r := proc.Run(t, "", program, args...)
+	if r.Exit != 0 {
 		t.Fatalf("%s %q: exit status %d: %s", program, args, r.Exit, r.Stderr)
 	}
+	return strings.TrimSpace(r.Stdout)
 }
 
 func (d *Disk) mount(t testing.TB) {

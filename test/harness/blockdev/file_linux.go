@@ -25,6 +25,7 @@ type imageFile struct {
 	fs.Inode
 	opened       atomic.Int64
 	failedWrites atomic.Int64
+	reads        readMeter
 
 	mu        sync.Mutex
 	contents  image
@@ -58,6 +59,7 @@ func (f *imageFile) Release(context.Context, fs.FileHandle) syscall.Errno {
 }
 
 func (f *imageFile) Read(_ context.Context, _ fs.FileHandle, p []byte, at int64) (fuse.ReadResult, syscall.Errno) {
+	f.reads.countAndDelay(len(p))
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	p = p[:max(0, min(int64(len(p)), diskSize-at))]

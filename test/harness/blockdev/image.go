@@ -1,4 +1,4 @@
-// Package blockdev puts a real file system on a disk that can lose power and fail writes.
+// Package blockdev puts a real file system on a disk that can lose power, fail writes, or count and delay reads.
 //
 // The disk is an image in memory, which FUSE presents as the backing file of a loop device. It records the kernel's
 // writes and flushes, so one run of a workload yields the disk's contents after a power loss at any time of that run.

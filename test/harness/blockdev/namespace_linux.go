@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"strconv"
 	"syscall"
+	"testing"
 )
 
 // isolatedEnv holds the id of the process that has entered the namespaces.
@@ -13,8 +14,16 @@ const isolatedEnv = "TIDEMARK_TEST_ISOLATED"
 
 func isolated() bool { return os.Getenv(isolatedEnv) == strconv.Itoa(os.Getpid()) }
 
-// Isolate executes the test binary again in private mount and network namespaces, and returns there. TestMain must call
-// it first. When the namespaces end, the kernel releases their mounts and loop devices.
+// RequireIsolation ends a test that does not run in the namespaces of [Isolate].
+func RequireIsolation(t testing.TB) {
+	t.Helper()
+	if !isolated() {
+		t.Fatal("call blockdev.Isolate first")
+	}
+}
+
+// Isolate executes the test binary again in private mount and network namespaces, and returns there. Everything before
+// the call runs twice. When the namespaces end, the kernel releases their mounts and loop devices.
 func Isolate() error {
 	if isolated() {
 		if out, err := exec.Command("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
