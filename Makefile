@@ -68,9 +68,12 @@ bench-kafka: ## benchmark Kafka and Tidemark side by side (40 min; ONLY=LookUps 
 bench-cluster: ## benchmark three-node clusters of Kafka and Tidemark (16 min; ONLY=Failover or Speed; SPEEDFLAGS="-speed-kafka none" selects)
 	$(GO) test -tags oracle -run '^$$' -bench '$(or $(ONLY),Speed|Failover)' -benchtime 1x -timeout 30m ./test/interop/cluster $(SPEEDFLAGS)
 
-bench-page: ## run bench-kafka and bench-cluster, and update the benchmark pages (55 min; ONLY=LookUps or Failover updates only those tables)
+bench-page: ## run bench-kafka and bench-cluster, and update the benchmark pages (65 min; ONLY=LookUps or Failover updates only those tables)
 ifeq ($(filter Speed Failover,$(ONLY)),)
 	$(MAKE) bench-kafka PAGE='-out $(CURDIR)'
+endif
+ifeq ($(ONLY),)
+	$(MAKE) bench-page ONLY=Slow
 endif
 ifeq ($(filter-out Speed Failover,$(ONLY)),)
 	$(MAKE) bench-cluster SPEEDFLAGS='-speed-page $(CURDIR)/doc/reference/benchmarks-cluster.md'

@@ -128,7 +128,12 @@ func (c *consumer) follow(ctx context.Context, w *wire, d data, group string) er
 
 func endOffsets(w *wire, d data) ([]int64, error) {
 	const latest = -1
-	request := listOffsetsRequest(d.topic, latest)
+	return offsetsAt(w, d, latest)
+}
+
+// offsetsAt looks up a timestamp in all partitions with one request.
+func offsetsAt(w *wire, d data, timestamp int64) ([]int64, error) {
+	request := listOffsetsRequest(d.topic, timestamp)
 	topic := &request.Topics[0]
 	topic.Partitions = slices.Repeat(topic.Partitions, int(d.partitions))
 	for i := range d.partitions {
@@ -138,11 +143,11 @@ func endOffsets(w *wire, d data) ([]int64, error) {
 	if err != nil {
 		return nil, err
 	}
-	ends := make([]int64, d.partitions)
+	offsets := make([]int64, d.partitions)
 	for _, p := range response.Topics[0].Partitions {
-		ends[p.Partition], err = p.Offset, cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+		offsets[p.Partition], err = p.Offset, cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
 	}
-	return ends, err
+	return offsets, err
 }
 
 // ends waits until a broker leads all partitions of a topic, and returns their end offsets.

@@ -18,8 +18,8 @@ import (
 )
 
 var (
-	aloneFlag  = flag.Bool("alone", false, "run the headline workloads without Kafka")
-	shrinkFlag = flag.Int("shrink", 1, "`divisor` of the headline workloads' log sizes, for a quick check")
+	aloneFlag  = flag.Bool("alone", false, "measure only Tidemark in Headline, SlowDisk and SlowLink")
+	shrinkFlag = flag.Int("shrink", 1, "`divisor` of the log sizes in Headline and SlowDisk, for a quick check")
 )
 
 // workload is a case of the headline benchmark.

@@ -103,8 +103,8 @@ func fileSystem(dir string) string {
 
 // revision is that of the source that the measured binary was built from.
 func revision() string {
-	if os.Getenv(proc.BinaryEnv) != "" {
-		return "a binary built before"
+	if path := os.Getenv(proc.BinaryEnv); path != "" {
+		return "the prebuilt binary `" + filepath.Base(path) + "`"
 	}
 	rev, err := exec.Command("git", "rev-parse", "--short=12", "HEAD").Output()
 	if err != nil {

@@ -105,12 +105,21 @@ func listOffsetsRequest(topic string, ts int64) *kmsg.ListOffsetsRequest {
 	return r
 }
 
-// createTopic makes a topic, once the broker responds, and waits until it leads every partition.
-func createTopic(ctx context.Context, addr, name string, partitions int32, configs map[string]string) error {
+// createTopic makes a topic, once the broker responds, and waits until it leads every partition. If replicas
+// are given, every partition has those.
+func createTopic(ctx context.Context, addr, name string, partitions int32, configs map[string]string,
+	replicas ...int32) error {
 	r := kmsg.NewPtrCreateTopicsRequest()
 	r.Version, r.TimeoutMillis = 7, 60_000
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = name, partitions, 1
+	if len(replicas) > 0 {
+		t.NumPartitions, t.ReplicationFactor = -1, -1
+		for p := range partitions {
+			t.ReplicaAssignment = append(t.ReplicaAssignment,
+				kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: p, Replicas: replicas})
+		}
+	}
 	for key, value := range configs {
 		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
 	}

@@ -217,7 +217,7 @@ func (w *shapeWriter) add(b record.Batch, steps []int64) {
 		w.peaks = append(w.peaks, p)
 	}
 	w.end = b.NextOffset()
-	if len(w.pending)+len(b) > int(cmp.Or(w.segmentBytes, 1<<20)) {
+	if len(w.pending)+len(b) > int(min(cmp.Or(w.segmentBytes, 1<<20), 1<<20)) {
 		w.flush()
 	}
 	w.pending = append(w.pending, b...)
