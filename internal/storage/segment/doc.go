@@ -7,6 +7,7 @@
 // Start reading at [OffsetForTime] in lookup_time.go, which shows the four steps: pick the segment, search the time
 // index, search the offset index, scan. lookup_ranges.go chooses the byte ranges to scan, lookup_scan.go reads their
 // batch headers, and lookup_batch.go searches one batch. A lookup by offset is the last two steps (lookup_offset.go).
+// On a cold disk, each of the last three steps usually costs one request; see package index and scan_advice.go.
 //
 // The time index has gaps where timestamps stall or go backward. DeleteRecords and a large index interval have the same
 // effect. There the lookup uses the timestamp summary, a third index that Kafka does not have; see package summary.

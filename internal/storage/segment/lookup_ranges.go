@@ -84,7 +84,7 @@ func (l *timeLookup) trySummaryFirst() (done bool, err error) {
 	}
 	slowIndexes := s.summary.needed() || // an earlier lookup ran into a gap
 		l.q.From > s.base || // the time index may describe deleted records
-		!s.current.load().checked() // the indexes would have to be checked against the log first
+		!s.current.load().checked() && !s.defersChecks() // the indexes would have to be checked against the log first
 	if !slowIndexes || l.end <= smallLogBytes || s.summary.load(s) == nil {
 		return false, nil
 	}

@@ -19,6 +19,7 @@ type scanOptions struct {
 	noIndex          bool // the search after corruption must not use the offset index, which may be wrong
 	stopAtCorruption bool
 	pastClip         bool // continue past Segment.clip, the logical end of a remote segment
+	noAdvice         bool // the scan is too short to pay for the system call of adviseStart
 	whole            bool // the caller reads every header up to the end, so large reads waste nothing
 	// mayBeTorn keeps corruption from being recorded if no good batch follows it. A crash leaves such a tail, and the
 	// caller decides how to handle it.

@@ -5,9 +5,9 @@ import (
 	"tidemark/record"
 )
 
-// A lookup reads a few batch headers and one batch. On a cold disk each of those reads would be a request of its own,
-// because the kernel reads ahead only after consecutive pages. So a lookup advises the kernel of the whole range first.
-// Unlike one large read, that copies nothing if the log is already in the page cache.
+// A timestamp lookup reads a few batch headers and one batch. On a cold disk each of those reads would be a request of
+// its own, because the kernel reads ahead only after consecutive pages. So the lookup advises the kernel of the whole
+// range first. Unlike one large read, that copies nothing if the log is already in the page cache.
 const (
 	firstAdviceBytes = 64 << 10 // three index intervals, even with batches of 16 KiB
 	laterAdviceBytes = 252 << 10
@@ -18,7 +18,9 @@ func (sc *scanner) advise(pos, end int64) error {
 	if pos, end = max(pos, sc.advised), min(end, sc.end); pos >= end {
 		return nil
 	}
-	sc.advised = end
+	if sc.advised = end; pos/pageBytes == (end-1)/pageBytes || sc.s.isFresh(pos) {
+		return nil // the system call could not save a request
+	}
 	log := sc.s.files().log
 	f, err := log.Acquire()
 	if err != nil {
@@ -30,7 +32,12 @@ func (sc *scanner) advise(pos, end int64) error {
 }
 
 // adviseStart precedes the first read of a lookup.
-func (sc *scanner) adviseStart() error { return sc.advise(sc.End(), sc.End()+firstAdviceBytes) }
+func (sc *scanner) adviseStart() error {
+	if sc.opts.noAdvice {
+		return nil
+	}
+	return sc.advise(sc.End(), sc.End()+firstAdviceBytes)
+}
 
 // adviseMore extends the range of adviseStart before the next header leaves it. That does not pay between large
 // batches, or in a scan of every byte, for which the kernel reads ahead by itself.
