@@ -112,7 +112,7 @@ var (
 	indexCacheHits = ofLookups.counter("tidemark_index_cache_hits_total",
 		"Index pages that were found in the cache.")
 	indexCacheMisses = ofLookups.counter("tidemark_index_cache_misses_total",
-		"Index pages that were read from a file.")
+		"Reads of index files for pages that were not in the cache.")
 )
 
 // WatchCaches adds the metrics of the open file cache and the index page cache.

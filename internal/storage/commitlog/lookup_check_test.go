@@ -15,7 +15,7 @@ import (
 // bound.
 const (
 	boundLogBytes     = 64 << 10
-	boundIndexBytes   = 24 * 4096 // two binary searches, with no page in the cache
+	boundIndexBytes   = 24 * 4096 // one window of each index, with no page in the cache
 	boundSummaryBytes = 4 * 4096
 )
 
