@@ -1,18 +1,19 @@
 package web
 
 import (
+	"fmt"
 	"slices"
 
 	"tidemark/internal/observe/timeline"
 	"tidemark/internal/offline/indexstats"
 )
 
-// lookupsPanel describes how well the indexes serve offset and timestamp lookups.
+// lookupsPanel describes how well the indexes serve offset and timestamp lookups. Nodes exchange it as JSON.
 type lookupsPanel struct {
-	Advice                       []indexstats.Advice
-	Warning                      bool // some advice is not minor
+	Advice, Notes                []string // Notes holds the minor advice
 	IndexBytes, ByOffset, ByTime int64
-	Cached, HitRate              float64 // in percent; negative if unknown
+	Cached                       float64 // in percent; negative if unknown
+	HitRate                      string  // in percent; empty if unknown
 	OnlyTidemark                 bool
 	Deleted                      []deletedMax
 }
@@ -29,11 +30,11 @@ type cacheCounts struct{ Hits, Misses int64 }
 
 func (c *cacheCounts) add(o cacheCounts) { c.Hits, c.Misses = c.Hits+o.Hits, c.Misses+o.Misses }
 
-func (c cacheCounts) hitPercent() float64 {
+func (c cacheCounts) hitPercent() string {
 	if c.Hits+c.Misses == 0 {
-		return -1
+		return ""
 	}
-	return 100 * float64(c.Hits) / float64(c.Hits+c.Misses)
+	return fmt.Sprintf("%.0f", 100*float64(c.Hits)/float64(c.Hits+c.Misses))
 }
 
 func (v *view) indexCacheCounts() cacheCounts {
@@ -59,9 +60,15 @@ func (v *view) measureIndexes() indexstats.Stats {
 func (v *view) lookupsPanel() *lookupsPanel {
 	m := v.indexes
 	only := !slices.ContainsFunc(v.shown, func(p partitionFacts) bool { return !p.OnlyTidemark })
-	panel := &lookupsPanel{Advice: m.Advice(v.topic, only), IndexBytes: m.IndexBytes, ByOffset: m.ByOffset,
-		ByTime: m.ByTime, Cached: 100 * m.Cached, HitRate: v.indexCache.hitPercent(), OnlyTidemark: only}
-	panel.Warning = slices.ContainsFunc(panel.Advice, func(a indexstats.Advice) bool { return !a.Minor })
+	panel := &lookupsPanel{IndexBytes: m.IndexBytes, ByOffset: m.ByOffset, ByTime: m.ByTime, Cached: 100 * m.Cached,
+		HitRate: v.indexCache.hitPercent(), OnlyTidemark: only}
+	for _, a := range m.Advice(v.topic, only) {
+		if text := a.Problem + " " + a.Fix; a.Minor {
+			panel.Notes = append(panel.Notes, text)
+		} else {
+			panel.Advice = append(panel.Advice, text)
+		}
+	}
 	for _, p := range v.shown {
 		if d := p.DeletedMax; d != nil && len(panel.Deleted) < maxRows {
 			panel.Deleted = append(panel.Deleted, deletedMax{p.ID, d.Offset, v.format(d.Timestamp, toFraction)})
