@@ -140,7 +140,7 @@ func worstReads(pages int64) (reads int) {
 
 func TestWorstCaseIsWithinBinarySearch(t *testing.T) {
 	for pages := int64(1); pages < 1<<19; pages += 1 + pages/10 {
-		if n := worstReads(pages); n > bits.Len64(uint64(pages)) || pages <= gibEntries*TimeEntrySize/pageBytes && n > 6 {
+		if n := worstReads(pages); n > bits.Len64(uint64(pages)) || pages <= gibEntries*TimeEntrySize/pageBytes && n > 7 {
 			t.Errorf("%d reads for %d pages", n, pages)
 		}
 	}

@@ -12,7 +12,7 @@ const (
 	maxWindowPages   = 63
 	// maxEstimates is the number of windows that a search places by interpolation. Then it bisects, because a jump in
 	// the keys skews every estimate the same way.
-	maxEstimates = 2
+	maxEstimates = 3
 )
 
 func windowPages(reads int) int64 {
@@ -50,12 +50,14 @@ func (t *table[E]) pagesOf(from, to int64) pageRange {
 func (q *search[E]) chooseWindow(reads int, hint Hint) pageRange {
 	remaining := q.remaining()
 	size := min(windowPages(reads), remaining.len())
-	first := remaining.first + (remaining.len()-size)/2
-	if reads >= maxEstimates {
-		return pageRange{first, first + size}
-	}
-	if i, ok := q.interpolate(); ok {
+	middle := remaining.first + (remaining.len()-size)/2
+	first := middle
+	if i, ok := q.interpolate(); ok && reads < maxEstimates {
 		first = i/q.t.perPage - size/2
+	}
+	if reads >= maxEstimates-1 { // the earlier estimates have failed, so the last one moves halfway to the middle
+		first = (first + middle) / 2
+		return pageRange{first, first + size}.moveInto(remaining)
 	}
 	w := pageRange{first, first + size}
 	if likely := q.t.pagesOf(max(q.lo.i+1, hint.before), min(q.hi.i, q.s.n-hint.after)); likely.len() > 0 {
