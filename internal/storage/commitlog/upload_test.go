@@ -88,6 +88,26 @@ func TestLocalRetentionLeavesASnapshot(t *testing.T) {
 	must.Succeed(t, w.checkLog(w.log, 0))
 }
 
+// The transaction begins in an earlier segment, so only the seal shows that its first offset has changed.
+func TestUploadAfterARestartHasTheSealedAborts(t *testing.T) {
+	const base, firstOffsetByte = 2, 17
+	w := newUploadLog(t)
+	w.write(7, true)
+	w.write(7, true)
+	must.Succeed(t, w.log.Roll())
+	w.abort(7)
+	must.Succeed(t, w.log.Roll())
+	w.write(-1, false)
+	want := must.Value(vfs.ReadFile(w.mem, segmentPath(base, layout.TxnIndex)))
+	w.restart(func() { w.flipByte(base, layout.TxnIndex, firstOffsetByte) })
+	w.log.UpdateHighWatermark(w.log.EndOffset())
+	u := w.nextUpload(base)
+	defer u.Release()
+	if got := sectionBytes(t, u.TxnIndex); !bytes.Equal(got, want) {
+		t.Errorf("transaction index:\n got  %x\n want %x", got, want)
+	}
+}
+
 // The faults arise after the segment was sealed, while its indexes are cached.
 func TestUploadHasRightIndexes(t *testing.T) {
 	for _, suffix := range []string{layout.OffsetIndex, layout.TimeIndex, layout.TxnIndex} {

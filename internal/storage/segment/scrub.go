@@ -72,11 +72,8 @@ func (r *Recheck) Step(budget int64) (read int64, done bool, err error) {
 		return 0, false, err
 	}
 	if r.txns == nil {
-		if r.txns, err = r.s.startTxnCheck(); err != nil {
+		if err := r.start(size); err != nil {
 			return 0, false, err
-		}
-		if size > smallLogBytes && !isExact(r.s.summary.peek(r.s)) {
-			r.summary = summary.New(r.s.base)
 		}
 	}
 	closeIndexes, err := r.openIndexes()
@@ -90,6 +87,25 @@ func (r *Recheck) Step(budget int64) (read int64, done bool, err error) {
 		return r.pos - from, false, err
 	}
 	return max(size, from) - from, true, r.finish(size)
+}
+
+// start first compares an unused segment with its stored seal. Only the seal reveals some changes to the transaction
+// index, and the result of this check will replace it.
+func (r *Recheck) start(size int64) (err error) {
+	s := r.s
+	s.checkMu.Lock()
+	if !s.trusts(endsChecked) {
+		err = s.trySeal()
+	}
+	s.checkMu.Unlock()
+	if err != nil {
+		return err
+	}
+	if size > smallLogBytes && !isExact(s.summary.peek(s)) {
+		r.summary = summary.New(s.base)
+	}
+	r.txns, err = s.startTxnCheck()
+	return err
 }
 
 // openIndexes opens the index files for one step, unless they are already known to be wrong.

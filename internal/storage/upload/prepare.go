@@ -102,7 +102,7 @@ func (p *Preparer) prepare(ctx context.Context, u *Segment, held *logview.Snapsh
 // indexes, and the files may have been corrupted since. It sets p.verified, which fails if the log changes on disk
 // afterwards.
 func (p *Preparer) check(ctx context.Context, log Log, s *segment.Segment, generation uint64) error {
-	if _, err := s.LargestTimestamp(); err != nil { // loads the verification record, which lists the known corruption
+	if _, err := s.LargestTimestamp(); err != nil { // loads the verification record if it lists corruption
 		return err
 	}
 	if err := cmp.Or(s.RetryUnreadable(), restorableCorruption(log, s)); err != nil {
