@@ -49,7 +49,7 @@ func (w *testLog) startCounting(t *testing.T) map[faultfs.Op]int {
 // closeAsRelease closes the log and leaves only the entries that data format 5 has in the file of the seals.
 func (w *testLog) closeAsRelease(t *testing.T) {
 	must.Succeed(t, w.close())
-	const magicSize, frameSize, metadataSize = 8, 8, 41
+	const magicSize, frameSize, metadataSize = 8, 8, 49
 	data := must.Value(vfs.ReadFile(w.mem, w.log.path(seals.File)))
 	kept := bytes.Clone(data[:magicSize])
 	for rest := data[magicSize:]; len(rest) > 0; rest = rest[frameSize+rest[3]:] {
@@ -164,6 +164,18 @@ func TestReplacedSegmentIsNotSkipped(t *testing.T) {
 			w.lookUpRecent(t)
 		}
 	}
+}
+
+// Compaction preserves modification times, and a merged segment has the old size if every key was written again.
+func TestMergedSegmentIsNotSkipped(t *testing.T) {
+	w := skipLog(t, 6, nil)
+	must.Succeed(t, w.close())
+	merged := segmentPath(8, layout.Log)
+	modified := must.Value(w.mem.Stat(merged)).ModTime()
+	must.Succeed(t, w.mem.Rename(segmentPath(12, layout.Log), merged))
+	must.Succeed(t, w.mem.Chtimes(merged, modified))
+	must.Succeed(t, w.open())
+	w.expectLookup(t, w.acked[13].ts)
 }
 
 func TestFirstLookupWithABadTimeIndex(t *testing.T) {

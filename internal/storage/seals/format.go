@@ -38,7 +38,7 @@ const (
 	frameSize    = 8
 	txnSealSize  = 28
 	dateSize     = 16
-	metadataSize = 41
+	metadataSize = 49
 	maxFileBytes = 256 << 20
 )
 
@@ -132,7 +132,7 @@ func (c *content) apply(entry []byte) {
 		m := segment.Metadata{
 			SizeBytes: field(1), ModifiedNs: field(2), NoAborts: flags&flagNoAborts != 0, Sealed: flags&flagSealed != 0,
 		}
-		m.Largest.Timestamp, m.Largest.Offset = field(3), field(4)
+		m.Largest.Timestamp, m.Largest.Offset, m.NextBase = field(3), field(4), field(5)
 		c.metadata[^base] = m
 	}
 }
@@ -188,7 +188,7 @@ func encodeMetadata(base int64, m segment.Metadata) []byte {
 	if m.Sealed {
 		flags |= flagSealed
 	}
-	return append(encodeInts(^base, m.SizeBytes, m.ModifiedNs, m.Largest.Timestamp, m.Largest.Offset), flags)
+	return append(encodeInts(^base, m.SizeBytes, m.ModifiedNs, m.Largest.Timestamp, m.Largest.Offset, m.NextBase), flags)
 }
 
 func encodeInts(values ...int64) (body []byte) {

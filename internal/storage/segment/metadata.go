@@ -8,10 +8,11 @@ import (
 )
 
 // Metadata is what a request must know to skip an inactive segment without opening its files. Unlike a [Seal], it needs
-// no full check. It depends only on the .log file, and is valid while that has the same size and modification time.
+// no full check. It is valid while the .log file has the same size, modification time and offset range.
 type Metadata struct {
 	SizeBytes  int64
 	ModifiedNs int64
+	NextBase   int64 // of the next segment; compaction can merge segments into a file of the same size and time
 	Largest    index.TimeEntry
 	NoAborts   bool // it is certain that no aborted transaction ends in the segment
 	Sealed     bool // the stored seal describes the same .log file
@@ -26,7 +27,7 @@ func (s *Segment) Metadata() (m Metadata, ok bool, err error) {
 	}
 	size, modified, err := s.Stat()
 	return Metadata{
-		SizeBytes: size, ModifiedNs: modified.UnixNano(), Largest: *f.largest,
+		SizeBytes: size, ModifiedNs: modified.UnixNano(), NextBase: s.limit.Load(), Largest: *f.largest,
 		NoAborts: f.txnLevel == compared && !f.has(HasTxn), Sealed: f.sealed(),
 	}, err == nil, err
 }
@@ -74,7 +75,7 @@ func (s *Segment) storedMetadata() (m Metadata, found, valid bool) {
 		return m, false, false
 	}
 	size, modified, err := s.Stat() // after an error, the caller checks the files and gets it again
-	return m, true, err == nil && size == m.SizeBytes && modified.UnixNano() == m.ModifiedNs
+	return m, true, err == nil && size == m.SizeBytes && modified.UnixNano() == m.ModifiedNs && s.limit.Load() == m.NextBase
 }
 
 // unused reports whether this process knows nothing about the content of the segment.
