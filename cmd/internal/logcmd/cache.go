@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -14,7 +15,7 @@ import (
 )
 
 const cacheHelp = `Cache shows how much of the files is in the page cache, by file type or, with --files, for
-each file. If an index page is not cached, a lookup has to wait for the disk. Sizes exclude
+each file. If an index page is not cached, a lookup may wait for the disk. Sizes exclude
 preallocated space, and the measurement leaves the page cache as it was.
 
 It reports each partition with less than 90% of its index pages cached, and recommends values
@@ -70,10 +71,19 @@ func (o *options) cache(args []string, files bool) error {
 				human.FormatBytes(k.Bytes), residencyText(k))
 		}
 	}
-	for _, a := range advice {
-		fmt.Fprintf(o.env.Stdout, "%s\n  %s\n", a.Problem, a.Fix)
-	}
+	printAdvice(o.env.Stdout, advice)
 	return err
+}
+
+// printAdvice prints each fix once, after all the problems that it applies to.
+func printAdvice(w io.Writer, advice []indexstats.Advice) {
+	slices.SortStableFunc(advice, func(a, b indexstats.Advice) int { return strings.Compare(a.Fix, b.Fix) })
+	for i, a := range advice {
+		fmt.Fprintln(w, a.Problem)
+		if i == len(advice)-1 || advice[i+1].Fix != a.Fix {
+			fmt.Fprintf(w, "  %s\n", a.Fix)
+		}
+	}
 }
 
 // residency measures a partition's files. With --files or --json it prints each file at once, to save memory.

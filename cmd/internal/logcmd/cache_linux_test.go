@@ -20,7 +20,6 @@ import (
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/layout"
 	"tidemark/test/harness/brokertest"
-	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/must"
 )
 
@@ -82,6 +81,18 @@ func TestIndexPaddingIsNeitherCountedNorRead(t *testing.T) {
 	}
 	n.evictIndexes()
 	n.expect(n.log("report -o -"), "<b>0 %</b>in the page cache", ">0 % resident")
+
+	must.Succeed(t, n.write(oneRecord)) // makes the page read the indexes again
+	n.evictIndexes()
+	n.expect(n.page(), "<b>0 %</b>in the page cache")
+}
+
+func TestEachFixIsPrintedOnce(t *testing.T) {
+	var out strings.Builder
+	printAdvice(&out, []indexstats.Advice{{Problem: "a", Fix: "x"}, {Problem: "b", Fix: "y"}, {Problem: "c", Fix: "x"}})
+	if want := "a\nc\n  x\nb\n  y\n"; out.String() != want {
+		t.Errorf("got %q, want %q", out.String(), want)
+	}
 }
 
 func (n *runningNode) alter(configs string) {
@@ -151,12 +162,7 @@ func TestIndexAdviceWorksOnARunningBroker(t *testing.T) {
 				n.expect(out, a.Cause, "--add-config "+c.want)
 				n.evictIndexes()
 			}
-			eventually.NoError(t, func() error { // the first visit loads small indexes completely
-				if n.evictIndexes(); !strings.Contains(n.page(), "Set "+c.want) {
-					return errors.New("the web UI does not recommend " + c.want)
-				}
-				return nil
-			})
+			n.expect(n.page(), "Set "+c.want)
 			if got := n.advice("stats"); a.Cause != indexstats.ColdCache && got != a {
 				t.Errorf("stats recommends %+v, and cache %+v", got, a)
 			}

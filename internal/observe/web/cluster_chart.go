@@ -10,13 +10,14 @@ import (
 
 	"tidemark/internal/cluster/noderpc"
 	"tidemark/internal/observe/timeline"
+	"tidemark/internal/offline/indexstats"
 )
 
 // A topic's page takes two rounds of requests, because all brokers must fill in the same bars, and those depend on the
 // time range of all partitions.
 const (
-	askExtent noderpc.Kind[partRequest, extent]    = "page.extent"
-	askPart   noderpc.Kind[partRequest, topicPart] = "page.part"
+	askExtent noderpc.Kind[partRequest, extentResponse] = "page.extent"
+	askPart   noderpc.Kind[partRequest, topicPart]      = "page.part"
 )
 
 // partTimeout leaves a view the time to try other replicas after a broker has failed to respond.
@@ -29,6 +30,14 @@ type partRequest struct {
 	// These are set in the second round.
 	Bars []timeline.Bar
 	Rows []int32 // the partitions whose segments are drawn, on any broker
+}
+
+// extentResponse includes the residency of the indexes, because the second round would count the pages that the first
+// one has read. The fields are those of [indexstats.Stats].
+type extentResponse struct {
+	extent
+	Cached       float64 `json:",omitempty"`
+	SampledBytes int64   `json:",omitempty"`
 }
 
 var errInvalidBars = errors.New("the request has invalid bars")
@@ -62,10 +71,11 @@ func (s *Site) withLoaded(ctx context.Context, q partRequest, do func(context.Co
 	})
 }
 
-func (s *Site) handleExtent(ctx context.Context, q partRequest) (e extent, err error) {
+func (s *Site) handleExtent(ctx context.Context, q partRequest) (e extentResponse, err error) {
 	err = s.withLoaded(ctx, q, func(ctx context.Context, v *view) error {
 		v.readTimeRange(ctx)
-		e = v.extent
+		indexes := v.measureIndexes()
+		e = extentResponse{v.extent, indexes.Cached, indexes.SampledBytes}
 		return nil
 	})
 	return e, err
@@ -114,14 +124,19 @@ func (v *view) gatherChart(ctx context.Context, locator *replicaLocator, positio
 	q := partRequest{chartRequest: v.chartRequest(), Exact: v.exact}
 	extents, served := askSources(ctx, locator, askExtent, q)
 	v.extent = emptyExtent
+	var before indexstats.Stats
 	for _, e := range extents {
-		v.extent = v.plus(e)
+		v.extent = v.plus(e.extent)
+		before.Add(indexstats.Stats{Cached: e.Cached, SampledBytes: e.SampledBytes})
 	}
 	v.chooseCounting()
 	v.makeBars()
 	q.Exact, q.Bars, q.Rows = v.exact, v.bars, atMost(slices.Sorted(maps.Keys(served)), maxSegmentRows)
 	parts, served := askSources(ctx, locator, askPart, q)
 	v.combine(parts)
+	if before.SampledBytes > 0 { // older nodes report it only in the second round
+		v.indexes.Cached = before.Cached
+	}
 	page := v.topicPage(positions, len(locator.ids))
 	if len(parts) == 0 { // a broker may still have responded that its log is offline
 		_, page.Drawn = locator.bestBroker(ctx, unset)

@@ -104,9 +104,9 @@ func (a advisor) missingIndex() *Advice {
 	if a.Missing == 0 {
 		return nil
 	}
-	return problem(MissingIndex, "An index file is missing in %d of the segments of %s, so the first lookup there reads "+
+	return problem(MissingIndex, "An index file is missing in %d of the segments of %s, so a lookup there may read "+
 		"the whole segment.", a.Missing, a.name).
-		fix("A broker then rebuilds the file; on a stopped node, run tidemark log repair.")
+		fix("A Tidemark broker rebuilds the file; on a stopped node, run tidemark log repair.")
 }
 
 // HasTimeGaps reports whether timestamp lookups need long scans unless they use timestamp summaries.
@@ -160,7 +160,8 @@ func (a advisor) sparseIndex() *Advice {
 	case a.intervalIsWide():
 		return problem(SparseIndex, "%s in %s scans up to %s because index.interval.bytes is %d.", slowed, a.name,
 			size(min(a.Interval, a.LogBytes)), a.Interval).
-			set(interval(defaultInterval), "limit scans in new segments to %s and one batch", size(defaultInterval)).
+			set(interval(defaultInterval), "limit scans by offset in new segments to %s and one batch",
+				size(defaultInterval)).
 			fix("Afterwards, tidemark why shows how to rebuild the existing indexes.")
 	case b != nil && b.Unindexed >= LongScan:
 		return problem(SparseIndex, "%s in segment %d of %s can scan %s or more because its index is that sparse.", slowed,
@@ -208,7 +209,7 @@ func (a advisor) raiseInterval(p *Advice, to int64) *Advice {
 		return nil
 	}
 	return p.set(interval(to), "shrink the indexes for the same data in new segments from %s to at most %s",
-		size(now), size(bytes)).fix("Lookups then scan up to %s and one batch.", size(to))
+		size(now), size(bytes)).fix("Lookups by offset then scan up to %s and one batch.", size(to))
 }
 
 func (a advisor) denseIndex() *Advice {
@@ -234,11 +235,10 @@ func (a advisor) coldCache() *Advice {
 	if a.Cached < 0 || a.Cached >= residencyGoal {
 		return nil
 	}
-	missing := int64((1 - a.Cached) * float64(max(a.PageBytes, a.IndexBytes)))
-	p := problem(ColdCache, "First lookups in %s wait for the disk because only %.0f%% of its indexes (%s) are in the "+
+	p := problem(ColdCache, "First lookups in %s may wait for the disk because %.0f%% of its indexes (%s) are in the "+
 		"page cache.", a.name, math.Floor(100*a.Cached), size(a.IndexBytes)).minorIf(a.IndexBytes <= largeIndexes).
-		fix("That is normal for indexes that are rarely used. If repeated lookups stay slow, leave %s more memory to the "+
-			"page cache.", size(missing))
+		fix("That is normal for indexes that are rarely used. If repeated lookups stay slow, leave more memory to the " +
+			"page cache, where indexes compete with records.")
 	if a.RolledByIndex == 0 && a.denseIndex() == nil && a.raiseInterval(p, widestInterval) == nil {
 		a.raiseSegmentBytes(p)
 	}

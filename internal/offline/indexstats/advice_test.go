@@ -27,7 +27,7 @@ func TestAdvice(t *testing.T) {
 		"scan about 64.0 MiB":        func(m *Stats) { m.ByTime = 64 << 20 },
 		"index.interval.bytes=4096":  func(m *Stats) { m.ByOffset, m.Interval = 4<<20, 4<<20 },
 		"read 64 times less":         func(m *Stats) { m.ByOffset = 4 << 20 },
-		"leave 2.5 MiB more memory":  func(m *Stats) { m.Cached = 0.5 },
+		"leave more memory":          func(m *Stats) { m.Cached = 0.5 },
 		"index.interval.bytes=16384": func(m *Stats) { m.Cached = 0.25 },
 		"from 200.0 MiB to at most 5.0 MiB": func(m *Stats) {
 			m.IndexBytes, m.PageBytes, m.Interval = 200<<20, 200<<20, 1
