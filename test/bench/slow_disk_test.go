@@ -23,7 +23,7 @@ import (
 const (
 	readDelay      = 20 * time.Millisecond
 	startReadDelay = 5 * time.Millisecond
-	firstLookUps   = 7 // each needs its own partition
+	firstLookUps   = 5 // each needs its own partition, which the scrub has to read
 	laterLookUps   = 25
 
 	kafkaColumn    = "Kafka"

@@ -67,6 +67,7 @@ func serve(t testing.TB, file *imageFile, options fuse.MountOptions) string {
 	const name = "image"
 	dir, root := t.TempDir(), &fs.Inode{}
 	options.DirectMountStrict, options.DisableXAttrs, options.MaxWrite = true, true, 1<<20
+	options.DisableSplice = true // the largest reads do not fit into a pipe
 	_, err := fs.Mount(dir, root, &fs.Options{
 		MountOptions: options,
 		AttrTimeout:  new(time.Hour),
