@@ -36,11 +36,11 @@ var slowDiskRows = []slowRow{
 	{"segments", "KB read", diskKB},
 	{"steady-first", "First lookup in 1 GiB, steady timestamps: disk reads", diskReads},
 	{"steady-first", "KB read", diskKB},
-	{"steady-later", "Later lookups: disk reads", diskReads},
+	{"steady-later", "Later lookups, with Tidemark's index cache: disk reads", diskReads},
 	{"steady-later", "KB read", diskKB},
 	{"bursty-first", "First lookup in 1 GiB, bursty timestamps: disk reads", diskReads},
 	{"bursty-first", "KB read", diskKB},
-	{"bursty-later", "Later lookups: disk reads", diskReads},
+	{"bursty-later", "Later lookups, with Tidemark's index cache: disk reads", diskReads},
 	{"bursty-later", "KB read", diskKB},
 	{"partitions", "Lookup in 200 partitions, 20 ms per read: s", elapsed},
 	{"partitions", "Disk reads", diskReads},
@@ -111,7 +111,8 @@ func (r slowResults) coldLookUps() string {
 		table += fmt.Sprintf("| %s | %s | %s | %s |\n", row.label, r.median(kafkaColumn, row),
 			r.median(migratedColumn, row), r.median(tidemarkColumn, row))
 	}
-	return table
+	return table + "\nThe simulated disk serves 64 reads at a time, with unlimited bandwidth. The last column " +
+		"applies once Tidemark has read\nKafka's segments in the background; those reads are not counted.\n"
 }
 
 // writeLogs leaves a directory that Kafka has shut down cleanly, with the logs that the selected cases need.
@@ -168,11 +169,11 @@ func (s *slowDisk) scrub() {
 		"log.initial.task.delay.ms": "1000", "tidemark.scrub.bytes.per.second": "100000000000"}))
 	pause(s.ctx, 2*time.Second)
 	for s.ctx.Err() == nil {
-		running, ok := scraper.Get(s.b, admin).Samples["tidemark_scrub_running"]
-		if !ok {
-			s.b.Fatal("the broker does not report the state of the scrub")
-		}
-		if running == 0 {
+		if scraper.Get(s.b, admin).Samples["tidemark_scrub_running"] == 0 {
+			// Requests alone can have verified the few segments of a partial run.
+			if s.complete() && scraper.Get(s.b, admin).Samples["tidemark_scrub_bytes_total"] == 0 {
+				s.b.Fatal("the scrub has not run")
+			}
 			break
 		}
 		pause(s.ctx, time.Second)
@@ -213,6 +214,8 @@ func (s *slowDisk) measureAll(column string, c contender, warm time.Duration) {
 		return f
 	})
 	s.warmUp(warm)
+	s.check(syncAll(s.broker.dir)) // writeback can cause reads
+	s.awaitIdle()
 	// An eviction would load the inodes. Without one, exactly what the startup has read is cached.
 	s.sample("segments", 1, func(int) figures { return s.cost(0, func() { s.lookUp(s.logs["segments"], .995) }) })
 	s.sample("partitions", 1, func(int) figures {
