@@ -11,7 +11,11 @@ const (
 	readAheadPerFetch     = 128 << 20
 )
 
-const incompleteBatchBytes = 64 << 10
+const (
+	incompleteBatchBytes = 64 << 10
+	// Up to smallFetchBytes, a fetch does not queue behind read-ahead, which could take longer than serial reads.
+	smallFetchBytes = 2 << 20
+)
 
 func (r ReadRequest) readAheadBytes() int64 {
 	return int64(min(readAheadPerPartition, readAheadPerFetch/max(r.Partitions, 1)))
@@ -58,7 +62,7 @@ func (f *Prefetch) Add(p *Partition, r ReadRequest) {
 // a response of maxBytes. With minOneBatch, the first batch of the response may exceed the limits.
 func (f *Prefetch) Run(maxBytes int, minOneBatch bool) {
 	f.each(func(r *prefetchedRead) { r.extent = r.log.Locate(r.offset, r.options) })
-	fitting := f.reads[:0]
+	toLoad, bytes := f.reads[:0], int64(0)
 	for _, r := range f.reads {
 		size := min(r.extent.SizeBytes, r.options.MaxBytes, maxBytes)
 		if minOneBatch {
@@ -72,10 +76,18 @@ func (f *Prefetch) Run(maxBytes int, minOneBatch bool) {
 		default:
 			r.extent.SizeBytes, maxBytes, minOneBatch = size, maxBytes-size, false
 		}
-		fitting = append(fitting, r)
+		if !r.extent.Fresh() {
+			toLoad, bytes = append(toLoad, r), bytes+int64(r.extent.SizeBytes)
+		}
 	}
-	f.reads = fitting
-	f.each(func(r *prefetchedRead) { r.extent.Prefetch(r.disk) })
+	f.reads = toLoad
+	f.each(func(r *prefetchedRead) {
+		if bytes <= smallFetchBytes {
+			r.extent.Load(r.disk.Load)
+		} else {
+			r.extent.Load(r.disk.Prefetch)
+		}
+	})
 }
 
 func (f *Prefetch) each(do func(*prefetchedRead)) {

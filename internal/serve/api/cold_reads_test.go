@@ -3,10 +3,12 @@ package api
 import (
 	"reflect"
 	"testing"
+	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/replica"
+	"tidemark/vfs"
 )
 
 const coldPartitions = 12
@@ -58,6 +60,55 @@ func TestColdFetchReadsInParallelWithinItsLimits(t *testing.T) {
 			if counts.bytes > int(c.maxBytes)+1<<20 || counts.rounds >= coldPartitions {
 				t.Errorf("%s: %+v", c.name, counts)
 			}
+		}
+	})
+}
+
+// hungFile is never cached, and its reads block until the channel is closed.
+type hungFile struct {
+	vfs.File
+	until <-chan struct{}
+}
+
+func (hungFile) Fd() (uintptr, bool)      { return 0, false }
+func (hungFile) Resident(_, _ int64) bool { return false }
+
+func (f hungFile) ReadAt(p []byte, _ int64) (int, error) {
+	<-f.until
+	return len(p), nil
+}
+
+// occupyPool starts more loads than the pool allows at once. They end with the test.
+func occupyPool(t *testing.T, load func(f vfs.File, pos, end int64)) {
+	for range 10 {
+		go load(hungFile{until: t.Context().Done()}, 0, 1<<20)
+	}
+	synctest.Wait()
+}
+
+func TestSmallColdFetchDoesNotQueueBehindReadAhead(t *testing.T) {
+	onColdDisk(t, coldPartitions, 5, func(t *testing.T, w *testBroker, disk *coldDisk) {
+		occupyPool(t, w.Replicas.Partitions()[0].Disk().Prefetch)
+		expectParallel(w, disk, "small fetch", fetchRequest("t", replica.Consumer, 1, partitionRange(coldPartitions)...))
+	})
+}
+
+// On the simulated disk, as on a file system with its own cache, appended bytes do not appear to be cached.
+func TestFreshRecordsDoNotWaitForThePool(t *testing.T) {
+	onColdDisk(t, 1, 1, func(t *testing.T, w *testBroker, disk *coldDisk) {
+		p := w.Replicas.Partitions()[0]
+		disk.instant = true
+		ask[*kmsg.ProduceResponse](w, produceRequest(t, "t", 1, 0))
+		occupyPool(t, p.Disk().Load)
+		request := replica.ReadRequest{Offset: 1, LeaderEpoch: replica.NoEpoch, LastFetchedEpoch: replica.NoEpoch,
+			MaxBytes: 1 << 20, Replica: other, BrokerEpoch: -1}
+		var reads replica.Prefetch
+		reads.Add(p, request)
+		reads.Run(request.MaxBytes, true)
+		result, err := p.Read(request)
+		defer result.Slice.Release()
+		if err != nil || result.Slice.SizeBytes == 0 {
+			t.Errorf("read %d bytes: %v", result.Slice.SizeBytes, err)
 		}
 	})
 }

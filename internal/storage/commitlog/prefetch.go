@@ -69,15 +69,17 @@ func (r *Reader) Locate(offset int64, o ReadOptions) Extent {
 		log: r, view: v, segment: v.floor(s.SegmentBase), pos: s.Pos}
 }
 
-// Prefetch brings the first SizeBytes of the extent into the page cache, unless its segment is gone.
-func (e Extent) Prefetch(disk *readpool.Disk) {
-	if size := int64(e.SizeBytes); size > 0 {
-		e.log.withFile(e.view, e.segment, func(f vfs.File, end int64) {
-			if readpool.Cold(f, e.pos, e.pos+size) {
-				disk.Prefetch(f, e.pos, min(e.pos+withOverrun(size), end))
-			}
-		})
-	}
+// Fresh reports whether the extent was appended so recently that a read does not load it. It must not be empty.
+func (e Extent) Fresh() bool { return e.view.segments[e.segment].Fresh(e.pos) }
+
+// Load calls load for the first SizeBytes of the extent, unless they are cached or the segment is gone. The extent must
+// not be empty.
+func (e Extent) Load(load func(f vfs.File, pos, end int64)) {
+	e.log.withFile(e.view, e.segment, func(f vfs.File, end int64) {
+		if size := int64(e.SizeBytes); readpool.Cold(f, e.pos, e.pos+size) {
+			load(f, e.pos, min(e.pos+withOverrun(size), end))
+		}
+	})
 }
 
 // withFile calls use with the .log file of segment i and its length, unless the file is unavailable.
