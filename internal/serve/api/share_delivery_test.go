@@ -39,7 +39,7 @@ func (d *deliveries) Write(_ sharestate.Key, _ sharestate.State, done func(error
 func newDeliveries(t *testing.T) *deliveries { return newDeliveriesOn(t, newTestBroker(t)) }
 
 func newDeliveriesOn(t *testing.T, w *testBroker) *deliveries {
-	d := &deliveries{testBroker: w, writes: make(chan func(error), 10)}
+	d := &deliveries{testBroker: w, writes: make(chan func(error), 100)}
 	d.replay(&metadata.FeatureLevelRecord{Name: shareVersionFeature, FeatureLevel: 1},
 		&metadata.RegisterBrokerRecord{BrokerID: other,
 			EndPoints: []metadata.Endpoint{{Name: "PLAINTEXT", Host: "other", Port: 9092}}})

@@ -167,13 +167,23 @@ func TestRejectedLater(t *testing.T) {
 	s.dial(t) // still waiting for its rejection when the server closes
 }
 
+// sentSignal reports each response after the server has recorded the use of its connection.
+type sentSignal struct {
+	Metrics
+	sent chan struct{}
+}
+
+func (s sentSignal) ResponseSent(int16, int64, Timing) { s.sent <- struct{}{} }
+
 // Lowering the limit closes the least recently used connections, except on the protected listener.
 func TestSurplusIsClosed(t *testing.T) {
-	s := start(t, echo, nil)
+	sent := make(chan struct{}, 100)
+	s := start(t, echo, func(o *Options) { o.Metrics = sentSignal{o.Metrics, sent} })
 	var conns []*client
 	for i := range 5 {
 		c := s.dial(t)
 		c.expect(int32(i), "hello")
+		<-sent
 		conns = append(conns, c)
 	}
 	conns[0].expect(7, "used again")
