@@ -49,7 +49,7 @@ var replicationKeys = []Definition{
 	key("replica.socket.timeout.ms", Int, "30000", nil, High,
 		"Socket timeout in ms of replication requests; at least replica.fetch.wait.max.ms.").is(inCluster),
 	key("replica.socket.receive.buffer.bytes", Int, "65536", nil, High,
-		"Receive buffer in bytes of replica fetchers. If it is unset or -1, the kernel sizes the buffer.").is(inCluster),
+		"Receive buffer in bytes of replica fetchers. With the default or -1, the kernel sizes the buffer.").is(inCluster),
 	key("replica.fetch.max.bytes", Int, "1048576", atLeast(0), Medium,
 		"Bytes a follower asks for per partition; a larger first batch is still returned.").is(inCluster),
 	key("replica.fetch.wait.max.ms", Int, "500", nil, High,

@@ -66,7 +66,7 @@ func (n *Node) member() Member {
 
 		ReplicaLagTime:        n.ms("replica.lag.time.max.ms"),
 		ReplicaSocketTimeout:  n.ms("replica.socket.timeout.ms"),
-		ReceiveBufferBytes:    n.intIfSet("replica.socket.receive.buffer.bytes"),
+		ReceiveBufferBytes:    n.replicaReceiveBuffer(),
 		Fetchers:              n.int("num.replica.fetchers"),
 		FetchWait:             n.ms("replica.fetch.wait.max.ms"),
 		FetchBackoff:          n.ms("replica.fetch.backoff.ms"),
@@ -77,6 +77,16 @@ func (n *Node) member() Member {
 		ThrottleWindowSize:    time.Duration(n.int("replication.quota.window.size.seconds")) * time.Second,
 		RackAware:             n.text(selectorKey) == rackAwareSelector,
 	}
+}
+
+// replicaReceiveBuffer treats Kafka's default as unset. That size is usually copied from another file, and would make
+// followers on a link with high latency fall out of the ISR.
+func (n *Node) replicaReceiveBuffer() int32 {
+	const kafkaDefault = 65536
+	if bytes := n.int("replica.socket.receive.buffer.bytes"); bytes != kafkaDefault {
+		return bytes
+	}
+	return -1
 }
 
 // BrokerOnly reports whether props describe a node that has the broker role but not the controller role.

@@ -28,15 +28,15 @@ func WarnOfIneffective(log *slog.Logger, static *config.Node) {
 // WarnOfSocketBuffers logs the socket buffer sizes that are set to Kafka's defaults. They were probably copied from a
 // sample file, whereas any other size is the operator's choice.
 func WarnOfSocketBuffers(log *slog.Logger, c *config.Broker) {
-	warn := func(key string, bytes, kafkaDefault int32) {
+	const kafkaDefault = 102400
+	warn := func(key string, bytes int32) {
 		if bytes == kafkaDefault {
 			log.Warn("socket buffer is fixed at Kafka's default size, which limits throughput on links with high latency: "+
 				"remove the config to let the kernel size the buffer", "key", key, "bytes", bytes)
 		}
 	}
-	warn("socket.send.buffer.bytes", c.SocketSendBufferBytes, 102400)
-	warn("socket.receive.buffer.bytes", c.SocketReceiveBufferBytes, 102400)
-	warn("replica.socket.receive.buffer.bytes", c.Member.ReceiveBufferBytes, 65536)
+	warn("socket.send.buffer.bytes", c.SocketSendBufferBytes)
+	warn("socket.receive.buffer.bytes", c.SocketReceiveBufferBytes)
 }
 
 // WarnOfMisdirected logs the configs whose prefix matches no listener or mechanism.
