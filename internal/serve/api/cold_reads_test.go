@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/replica"
+	"tidemark/record"
 	"tidemark/vfs"
 )
 
@@ -98,7 +99,10 @@ func TestFreshRecordsDoNotWaitForThePool(t *testing.T) {
 	onColdDisk(t, 1, 1, func(t *testing.T, w *testBroker, disk *coldDisk) {
 		p := w.Replicas.Partitions()[0]
 		disk.instant = true
-		ask[*kmsg.ProduceResponse](w, produceRequest(t, "t", 1, 0))
+		produce, b := produceRequest(t, "t", 1, 0), record.NewBuilder(record.DefaultBuilderOptions())
+		w.must(b.Append(w.Clock().UnixMilli(), nil, nil, nil))
+		produce.Topics[0].Partitions[0].Records = b.Bytes()
+		ask[*kmsg.ProduceResponse](w, produce)
 		occupyPool(t, p.Disk().Load)
 		request := replica.ReadRequest{Offset: 1, LeaderEpoch: replica.NoEpoch, LastFetchedEpoch: replica.NoEpoch,
 			MaxBytes: 1 << 20, Replica: other, BrokerEpoch: -1}
