@@ -61,6 +61,11 @@ func (q *search[E]) findPage(hint Hint) error {
 		q.narrowByLastPage()
 	}
 	for reads := 0; q.remaining().len() > 1; reads++ {
+		if rest := q.remaining(); reads >= maxEstimates && rest.len() <= 2*maxWindowPages {
+			if err := q.prefetch(rest); err != nil { // object storage serves the last two windows in one request
+				return err
+			}
+		}
 		w, err := q.readWindow(q.chooseWindow(reads, hint))
 		if err != nil {
 			return err
