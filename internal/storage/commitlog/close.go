@@ -1,6 +1,10 @@
 package commitlog
 
-import "fmt"
+import (
+	"fmt"
+
+	"tidemark/internal/storage/logview"
+)
 
 // Close finishes the indexes, writes a producer snapshot at the log end offset and makes everything durable. If it
 // fails, the caller must not write the clean shutdown marker.
@@ -10,6 +14,7 @@ func (l *Log) Close() error { return l.close(true) }
 func (l *Log) CloseUnsynced() error { return l.close(false) }
 
 func (l *Log) close(durable bool) error {
+	l.storeIndexes()
 	l.lockAll()
 	defer l.unlockAll()
 	if l.closed() {
@@ -33,6 +38,23 @@ func (l *Log) close(durable bool) error {
 	}
 	l.markClosed()
 	return err
+}
+
+// storeIndexes writes the indexes that are only in memory. If that fails, the next startup rebuilds them.
+func (l *Log) storeIndexes() {
+	if l.writable() != nil {
+		return
+	}
+	held, err := l.Snapshot(logview.All)
+	if err != nil {
+		return
+	}
+	defer held.Release()
+	for _, s := range held.Segments {
+		if err := s.StoreIndexes(); err != nil {
+			l.o.Logger.Warn("cannot write the indexes of a segment", "segment", s.BaseOffset(), "error", err)
+		}
+	}
 }
 
 func (l *Log) finish(durable bool) error {

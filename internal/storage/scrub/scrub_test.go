@@ -88,3 +88,19 @@ func TestSegmentIsCheckedAgainAfterAFullDisk(t *testing.T) {
 		t.Errorf("time index %x, want %x", got, want)
 	}
 }
+
+func TestCloseWritesIndexesThatWereRebuiltOnAFullDisk(t *testing.T) {
+	l, o := agedLog(t)
+	name := filepath.Join(l.Dir(), layout.FileName(0, layout.TimeIndex))
+	want := must.Value(vfs.ReadFile(l.Disk, name))
+	must.Succeed(t, l.Disk.FlipBit(name, 5, 0))
+	l.Intercept = logtest.DiskFull
+	if _, _, err := new(scrub.Scrubber).Step(l, 1<<20, o); err == nil {
+		t.Fatal("the index was rebuilt on a full disk")
+	}
+	l.Intercept = nil
+	must.Succeed(t, l.Close())
+	if got, err := vfs.ReadFile(l.Disk, name); !bytes.Equal(got, want) {
+		t.Errorf("time index %x and error %v, want %x", got, err, want)
+	}
+}

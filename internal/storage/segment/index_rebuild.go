@@ -60,6 +60,14 @@ func (s localSegment) rebuildLocked(reason string) error {
 	return s.finishComparison(txnProblem)
 }
 
+// StoreIndexes writes the offset and time index, if a rebuild on a full disk has left them in memory.
+func (s *Segment) StoreIndexes() error {
+	if f := s.current.load(); !f.stored(HasIndex) {
+		return s.rebuild(f, errUnstored.Error())
+	}
+	return nil
+}
+
 func (s *Segment) rebuildOnDisk() (txnProblem string, err error) {
 	if err := s.mayStoreIndexes(); err != nil {
 		return "", err
