@@ -45,6 +45,18 @@ func TestNewFollowerKeepsRecordsAboveItsHighWatermark(t *testing.T) {
 	}
 }
 
+// A log is reopened when its full disk has space again.
+func TestReopenedLogKeepsItsHighWatermark(t *testing.T) {
+	w := newTestCluster(t, 0)
+	w.leader().write(3)
+	w.expectEqual()
+	for _, n := range w.nodes {
+		n.expectHighWatermark(3)
+		w.must(n.p.reopen(n.p.log, 0))
+		n.expectHighWatermark(3)
+	}
+}
+
 // The followers have the records, but not yet the high watermark that covers them. The next leader dies too, so the
 // last broker would lose them if it had truncated to its own mark.
 func TestLeaderDiesRightAfterEachAcknowledgement(t *testing.T) {

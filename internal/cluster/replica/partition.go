@@ -219,12 +219,13 @@ func (p *Partition) watched() watchedState {
 	return w
 }
 
-// reopen replaces the partition's log and reapplies its current role.
-func (p *Partition) reopen(log *commitlog.Log, highWatermark int64) error {
+// reopen replaces the partition's log and reapplies its current role. The high watermark does not return to the
+// checkpointed one, because a leader does not repeat it within a fetch session.
+func (p *Partition) reopen(log *commitlog.Log, checkpointed int64) error {
 	defer p.notify()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.useLog(log, highWatermark)
+	p.useLog(log, max(checkpointed, p.hw.Load()))
 	if err := p.takeRole(noState(), p.state); err != nil {
 		return err
 	}
