@@ -75,7 +75,8 @@ func (s *Segment) storedMetadata() (m Metadata, found, valid bool) {
 		return m, false, false
 	}
 	size, modified, err := s.Stat() // after an error, the caller checks the files and gets it again
-	return m, true, err == nil && size == m.SizeBytes && modified.UnixNano() == m.ModifiedNs && s.limit.Load() == m.NextBase
+	return m, true, err == nil && size == m.SizeBytes && modified.UnixNano() == m.ModifiedNs &&
+		s.limit.Load() == m.NextBase
 }
 
 // unused reports whether this process knows nothing about the content of the segment.
