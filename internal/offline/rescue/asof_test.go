@@ -102,7 +102,13 @@ func TestAsOfSeeksLaterProducersOnlyInLaterSegments(t *testing.T) {
 	})
 	segments, err := listSegments(d.fs, d.dirOf(t, "t").path)
 	check(t, err)
-	reads := func() (n int) {
+	// Both runs change the modification times, because that alone causes a check of the segments.
+	reads := func(age time.Duration) (n int) {
+		for _, s := range segments {
+			if s.limit <= early {
+				check(t, d.fs.Chtimes(s.path(layout.Log), time.UnixMilli(timeMs).Add(-age)))
+			}
+		}
 		counted := d.on(faultfs.Wrap(d.fs, faultfs.Func(func(op faultfs.Op, name string) error {
 			if op == faultfs.ReadAt && name == segments[0].path(layout.Log) {
 				n++
@@ -112,13 +118,7 @@ func TestAsOfSeeksLaterProducersOnlyInLaterSegments(t *testing.T) {
 		same(t, "ends", map[string]int64{"t": early}, counted.endsAsOf(t, AsOfOptions{TimeMs: timeMs}))
 		return n
 	}
-	recent := reads()
-	for _, s := range segments {
-		if s.limit <= early {
-			check(t, d.fs.Chtimes(s.path(layout.Log), time.Now().Add(-time.Hour)))
-		}
-	}
-	if old := reads(); old >= recent {
+	if recent, old := reads(time.Millisecond), reads(time.Hour); old >= recent {
 		t.Errorf("a segment from long before the time is read %d times, a recent one %d times", old, recent)
 	}
 }
