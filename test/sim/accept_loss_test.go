@@ -240,8 +240,11 @@ func TestRepairWaitsForSpace(t *testing.T) {
 		n := c.Broker(1)
 		zeroBatch(t, n, "t", 0)
 		n.FillDisk()
-		wantPageWithin(t, time.Minute, n, "/why", http.StatusOK, "The repair of t-0 is waiting for disk space")
+		// This request finds the corruption, so the repair may begin before or after its response.
+		wantPageWithin(t, time.Minute, n, "/why", http.StatusOK, "damaged-batch")
 		n.AwaitLog(t, "a repair is waiting for disk space")
+		time.Sleep(time.Second)
+		wantPageWithin(t, time.Minute, n, "/why", http.StatusOK, "The repair of t-0 is waiting for disk space")
 		n.HealDisk()
 		n.AwaitLog(t, "repaired a corrupt segment")
 	})
