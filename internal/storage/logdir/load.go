@@ -133,6 +133,7 @@ func (m *Manager) finishLoading(start time.Time, partitionDirs int) error {
 		return fmt.Errorf("load log directories: %w", ErrNoDirectory)
 	}
 	m.eachOnline(m.flushRecovered)
+	m.eachOnline(m.checkpointUnlistedStarts)
 	m.opts.Logger.Info("log directories loaded", "partitions", partitionDirs,
 		"took", m.opts.Clock().Sub(start).Round(time.Millisecond))
 	m.schedule()

@@ -63,7 +63,8 @@ func (m *mover) wantStartLine(dir string) {
 
 func TestTieredStartOutlastsRestarts(t *testing.T) {
 	m := newTieredMover(t)
-	early := m.crash(1) // before a checkpoint has listed the partition
+	early := m.crash(1)
+	must.Succeed(t, early.disk.Remove("/d/"+checkpoint.LogStartOffsetFile))
 	early.start()
 	early.wantRemotePart()
 
@@ -77,6 +78,19 @@ func TestTieredStartOutlastsRestarts(t *testing.T) {
 	must.Succeed(t, vfs.WriteFileAtomic(m.disk, "/d/"+checkpoint.LogStartOffsetFile, []byte("junk")))
 	m.start()
 	m.wantRemotePart()
+}
+
+func TestCrashAfterLosingBothCheckpointsKeepsTheRemoteRecords(t *testing.T) {
+	m := newTieredMover(t)
+	must.Succeed(t, m.Close(-1))
+	must.Succeed(t, m.disk.Remove("/d/"+checkpoint.LogStartOffsetFile))
+	must.Succeed(t, m.disk.Remove("/d/"+partitionA.String()+"/"+checkpoint.LeaderEpochFile))
+	m.start()
+	after := m.crash(1)
+	after.start()
+	if start := after.log().StartOffset(); start != 0 {
+		t.Errorf("the log starts at %d", start)
+	}
 }
 
 func TestCrashLeavesNoGapWhereUncopiedSegmentsWere(t *testing.T) {
