@@ -60,12 +60,16 @@ func (s localSegment) rebuildLocked(reason string) error {
 	return s.finishComparison(txnProblem)
 }
 
-// StoreIndexes writes the offset and time index, if a rebuild on a full disk has left them in memory.
+// StoreIndexes writes the offset and time index, if a rebuild on a full disk has left them in memory. It reads
+// the log again, but stops at the first write that fails.
 func (s *Segment) StoreIndexes() error {
-	if f := s.current.load(); !f.stored(HasIndex) {
-		return s.rebuild(f, errUnstored.Error())
+	if s.current.load().stored(HasIndex) {
+		return nil
 	}
-	return nil
+	s.checkMu.Lock()
+	defer s.checkMu.Unlock()
+	_, err := s.rebuildOnDisk()
+	return err
 }
 
 func (s *Segment) rebuildOnDisk() (txnProblem string, err error) {
