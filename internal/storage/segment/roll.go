@@ -46,7 +46,7 @@ func (w *Writer) ageMs(r RollParams) (int64, error) {
 	if first >= 0 {
 		return r.MaxTimestamp - first, nil
 	}
-	return r.NowMs - w.createdMs, nil
+	return r.NowMs - w.tail.Load().createdMs, nil
 }
 
 // firstTimestamp returns the largest timestamp of the first good batch, or -1.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"testing"
+	"time"
 
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
@@ -38,6 +39,22 @@ func TestRollByAge(t *testing.T) {
 			}
 			s = restart(t, s)
 			must.Succeed(t, keepWriter(s.Activate(110)))
+		}
+	}
+}
+
+func TestTruncationKeepsTheAgeUnlessItEmptiesTheSegment(t *testing.T) {
+	for kept, want := range []bool{false, true} {
+		s := written(t, 0)
+		add(t, s, sized(t, 100, 200, -1))
+		add(t, s, sized(t, 101, 200, -1))
+		later := s.env.Clock().Add(time.Second)
+		s.env.Clock = func() time.Time { return later }
+		must.Succeed(t, keepWriter(s.Truncate(100+int64(kept), 200*int64(kept))))
+		add(t, s, sized(t, 101, 200, -1))
+		roll := RollParams{NowMs: later.UnixMilli(), LastOffset: 110, SegmentBytes: 1000, SegmentMs: 100}
+		if got, err := writerOf(s).ShouldRoll(roll); got != want || err != nil {
+			t.Errorf("with %d batches kept: %v, %v", kept, got, err)
 		}
 	}
 }

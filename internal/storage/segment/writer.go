@@ -14,7 +14,6 @@ import (
 // concurrent use.
 type Writer struct {
 	*Segment
-	createdMs    int64
 	firstTs      int64 // largest timestamp of the first batch, if firstTsKnown
 	firstTsKnown bool
 	preallocated bool // the .log file may be longer than its batches
@@ -22,11 +21,14 @@ type Writer struct {
 
 // newWriter makes the segment active. As in Kafka, the count of bytes since the last index entry starts at 0.
 func (s *Segment) newWriter(end logEnd, largest index.TimeEntry) *Writer {
+	createdMs := s.env.Clock().UnixMilli()
 	if end.pos == 0 {
 		s.setVerified()
+	} else if old := s.tail.Load(); old != nil {
+		createdMs = old.createdMs
 	}
-	s.tail.Store(&tail{end: end, largest: largest})
-	return &Writer{Segment: s, createdMs: s.env.Clock().UnixMilli()}
+	s.tail.Store(&tail{createdMs: createdMs, end: end, largest: largest})
+	return &Writer{Segment: s}
 }
 
 // Create creates an empty, active segment. The .index file appears with the first [Writer.Append].
