@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-	"unsafe"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/sys/unix"
@@ -21,6 +20,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/must"
+	"tidemark/test/harness/pagecache"
 )
 
 // diskDir avoids the default temporary directory, which may be a tmpfs, whose pages cannot be evicted.
@@ -46,18 +46,7 @@ func (n *runningNode) evictIndexes() {
 
 // cachedIndexPages includes the padding.
 func (n *runningNode) cachedIndexPages() (count int) {
-	n.eachIndex(func(f *os.File) {
-		data := must.Value(unix.Mmap(int(f.Fd()), 0, int(must.Value(f.Stat()).Size()), unix.PROT_READ, unix.MAP_SHARED))
-		pages := make([]byte, len(data)/os.Getpagesize()+1)
-		_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&data[0])), uintptr(len(data)),
-			uintptr(unsafe.Pointer(&pages[0])))
-		if err := unix.Munmap(data); err != nil || errno != 0 {
-			n.Fatal(err, errno)
-		}
-		for _, page := range pages {
-			count += int(page & 1)
-		}
-	})
+	n.eachIndex(func(f *os.File) { count += pagecache.Count(n.T, f.Fd(), int(must.Value(f.Stat()).Size())) })
 	return count
 }
 
