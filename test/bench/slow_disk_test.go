@@ -112,7 +112,8 @@ func (r slowResults) coldLookUps() string {
 			r.median(migratedColumn, row), r.median(tidemarkColumn, row))
 	}
 	return table + "\nThe simulated disk serves 64 reads at a time, with unlimited bandwidth. The last column " +
-		"applies once Tidemark has read\nKafka's segments in the background; those reads are not counted.\n"
+		"applies once Tidemark has read\nKafka's segments in the background; those reads are not counted. Neither are " +
+		"those of the startup, which loads the size\nof each segment and the last index pages of each partition.\n"
 }
 
 // writeLogs leaves a directory that Kafka has shut down cleanly, with the logs that the selected cases need.
