@@ -210,6 +210,7 @@ func (n *Node) Kill(t testing.TB) {
 func (n *Node) PowerOff(t testing.TB, rng *rand.Rand) {
 	t.Helper()
 	n.signalled = n.signalled || n.Running()
+	n.Cluster.compactsUnevenly = true // the repair of a torn write rolls the active segment
 	n.Node.PowerOff(t, rng)
 }
 
