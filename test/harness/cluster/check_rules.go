@@ -92,15 +92,23 @@ func equalReplicas(partitions [][]StoredLog) error {
 	return nil
 }
 
-// equalAfterCompaction compares the last committed record of each key.
+// equalAfterCompaction compares the last committed record of each key, the open transactions, and the records at the
+// offsets that several replicas still have.
 func equalAfterCompaction(partitions [][]StoredLog) error {
 	same := func(a, b *kgo.Record) bool { return a.Offset == b.Offset && sameRecord(a, b) }
 	for partition, replicas := range partitions {
-		want := replicas[0].latestByKey()
-		for _, l := range replicas[1:] {
-			if !maps.EqualFunc(l.latestByKey(), want, same) {
+		want, seen := replicas[0].latestByKey(), map[int64]*kgo.Record{}
+		_, wantOpen := replicas[0].committed()
+		for _, l := range replicas {
+			if _, open := l.committed(); open != wantOpen || !maps.EqualFunc(l.latestByKey(), want, same) {
 				return fmt.Errorf("the latest records of partition %d differ between brokers %d and %d", partition,
 					replicas[0].node, l.node)
+			}
+			for _, r := range l.Records {
+				if other := seen[r.Offset]; other != nil && !same(r, other) {
+					return fmt.Errorf("broker %d has another record at offset %d of partition %d", l.node, r.Offset, partition)
+				}
+				seen[r.Offset] = r
 			}
 		}
 	}
