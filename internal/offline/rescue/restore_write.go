@@ -98,7 +98,7 @@ func (r *restoration) writeLog(t *restoredTopic, l *restoredLog) (err error) {
 // lets clients and copies of the old log detect the divergence.
 func (r *restoration) abort(f *partitionDir, t *restoredTopic, l *restoredLog) error {
 	o := r.logOptions(f, t.configs, l.EndOffset)
-	o.StartOffset, o.StartListed, o.Config.RemoteStorageEnable = l.StartOffset, true, true
+	o.StartOffset, o.Config.RemoteStorageEnable = l.StartOffset, true
 	return withLog(o, func(log *commitlog.Log) error {
 		err := log.AssignEpoch(t.epoch)
 		for i := 0; i < len(l.open) && err == nil; i++ {

@@ -24,7 +24,8 @@ func unflushedReplica(t *testing.T) *testLog {
 // wantStartAfterPowerLoss checkpoints the flushed log start offset, and opens the log after a power loss.
 func (w *testLog) wantStartAfterPowerLoss(t *testing.T, want int64) *Log {
 	t.Helper()
-	if w.start, w.listed = w.log.FlushedStart(); !w.listed {
+	var listed bool
+	if w.start, listed = w.log.FlushedStart(); !listed {
 		w.start = 0
 	}
 	l := must.Value(w.afterCrash(0))
@@ -54,11 +55,10 @@ func TestFlushStartSyncsTheDeletionOfSegments(t *testing.T) {
 	}
 }
 
-// A tiered log without a checkpoint entry takes its start offset from the leader epochs.
+// A replica compares its checkpointed start offset with the leader epochs.
 func TestFlushStartWritesEpochsThatDidNotFitOnTheDisk(t *testing.T) {
 	w, full := fourEpochs(t), false
 	w.restart(func() {
-		w.listed = false
 		w.fs = faultfs.Wrap(w.mem, faultfs.Func(func(op faultfs.Op, _ string) error {
 			if full && op == faultfs.WriteAt {
 				return syscall.ENOSPC
@@ -71,8 +71,8 @@ func TestFlushStartWritesEpochsThatDidNotFitOnTheDisk(t *testing.T) {
 	must.Succeed(t, w.log.SetStartOffset(7))
 	full = false
 	must.Succeed(t, w.log.FlushStart())
-	if l := must.Value(w.afterCrash(0)); l.StartOffset() != 7 || !slices.Equal(l.Epochs(), w.log.Epochs()) {
-		t.Errorf("the log starts at %d with the epochs %v, want 7 and %v", l.StartOffset(), l.Epochs(), w.log.Epochs())
+	if l := must.Value(w.afterCrash(0)); l.Epochs()[0].StartOffset != 7 || !slices.Equal(l.Epochs(), w.log.Epochs()) {
+		t.Errorf("the log has the epochs %v, want %v from offset 7", l.Epochs(), w.log.Epochs())
 	}
 }
 

@@ -117,8 +117,9 @@ func TestTieringIsSwitchedOffAndOn(t *testing.T) {
 	w.uploads.copies = nil
 	w.configure(func(c *Config) { c.RemoteStorageEnable = true })
 	l, err := w.afterCrash(0) // before any checkpoint
-	if must.Succeed(t, err); l.StartOffset() != 6 {
-		t.Errorf("after a crash the log starts at %d", l.StartOffset())
+	// The epochs tell the leader that the earlier records were deleted, not lost.
+	if must.Succeed(t, err); l.Epochs()[0].StartOffset != 6 {
+		t.Errorf("after a crash the log has the epochs %v", l.Epochs())
 	}
 	w.offload(1)
 	w.wantOffsets(6, 9, 13)
@@ -195,7 +196,6 @@ func TestTieredLogAgainstItsHistory(t *testing.T) {
 		w := newUploadLog(t)
 		start, busy, crashes := int64(0), true, 0
 		w.restart(func() {
-			w.listed = seed%2 == 0
 			w.atEachSync(func(op faultfs.Op, name string) {
 				if busy || strings.HasSuffix(name, "index.deleted") {
 					return

@@ -22,7 +22,7 @@ import (
 func Open(o Options) (*Log, error) {
 	l, err := open(o)
 	if errors.Is(err, errEndsBeforeStart) {
-		o.StartOffset, o.StartListed = 0, false
+		o.StartOffset = 0
 		return open(o)
 	}
 	return l, err

@@ -31,8 +31,6 @@ type Options struct {
 	// RecoveryPoint and StartOffset come from the checkpoint files; 0 if the partition has no entry.
 	RecoveryPoint int64
 	StartOffset   int64
-	// StartListed distinguishes a checkpointed StartOffset of 0 from a missing entry. Only a tiered log needs it.
-	StartListed bool
 	// StartLost means that the checkpoint was damaged and may have had an entry. StartVerified means that StartOffset
 	// comes from memory. Only a replica needs them; see package logstart.
 	StartLost, StartVerified bool

@@ -10,8 +10,7 @@ import (
 
 func (l *loader) startEvidence(firstBase int64) logstart.Evidence {
 	e := logstart.Evidence{FirstBase: firstBase, Checkpoint: l.o.StartOffset, FirstEpoch: firstBase,
-		Listed: l.o.StartListed, CheckpointLost: l.o.StartLost, EpochsLost: l.epochsRestored || l.epochsDisordered,
-		Tiered: l.Tiered(), HasPeers: l.o.refetches()}
+		CheckpointLost: l.o.StartLost, EpochsLost: l.epochsRestored || l.epochsDisordered, Tiered: l.Tiered()}
 	if first, known := l.epochs.Earliest(); known {
 		e.FirstEpoch = first.StartOffset
 	}

@@ -214,7 +214,7 @@ func (s *fakeTier) tiered(t testing.TB, o Options, batches [][]byte, start, loca
 			must.Succeed(t, o.FS.Remove(filepath.Join(o.Dir, e.Name())))
 		}
 	}
-	o.Clean, o.StartOffset, o.StartListed = true, start, true
+	o.Clean, o.StartOffset = true, start
 	s.reset()
 	return openWith(t, o)
 }

@@ -166,7 +166,7 @@ func openVirtual(t *testing.T, v *virtualSegment, start int64) *virtualLog {
 	must.Succeed(t, vfs.WriteFileAtomic(mem, "/t-0/"+layout.FileName(v.next(), layout.Log), nil))
 	var err error
 	l.Log, err = commitlog.Open(commitlog.Options{FS: mem, Dir: "/t-0", Topic: "t", TopicID: kafka.UUID{1}, Config: cfg,
-		Clock: time.Now, Tier: l, StartOffset: start, StartListed: true})
+		Clock: time.Now, Tier: l, StartOffset: start})
 	must.Succeed(t, err)
 	t.Cleanup(func() { must.Succeed(t, l.Close()) })
 	return l

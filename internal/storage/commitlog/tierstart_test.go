@@ -16,43 +16,34 @@ import (
 )
 
 func TestStartOfATieredLogAtOpen(t *testing.T) {
-	for name, c := range map[string]struct {
-		line   int64
-		listed bool
-		want   int64
-	}{
-		"its line": {2, true, 2}, "a stale line": {0, true, 0}, "no line": {0, false, 2}, "a local start": {7, true, 7},
-	} {
+	for name, line := range map[string]int64{"its line": 2, "a stale or missing line": 0, "a local start": 7} {
 		for _, replicated := range []bool{false, true} {
 			for _, clean := range []bool{false, true} {
-				w := fourEpochs(t)
+				w, start := fourEpochs(t), max(line, 2)
 				w.offload(2)
-				must.Succeed(t, w.log.SetStartOffset(max(c.line, 2)))
-				w.restart(func() { w.start, w.listed, w.replicated, w.clean, w.point = c.line, c.listed, replicated, clean, 0 })
-				start := w.log.StartOffset()
-				if replicated && !c.listed { // another replica must confirm it
-					start, _ = w.log.UnconfirmedStart()
+				must.Succeed(t, w.log.SetStartOffset(start))
+				w.restart(func() { w.start, w.replicated, w.clean, w.point = line, replicated, clean, 0 })
+				unconfirmed, _ := w.log.UnconfirmedStart()
+				if w.log.StartOffset() != line || replicated && max(line, unconfirmed) != start || w.log.HasHoles() {
+					t.Errorf("%s, replicated %t, clean %t: start %d, unconfirmed %d, holes %t", name, replicated, clean,
+						w.log.StartOffset(), unconfirmed, w.log.HasHoles())
 				}
-				if start != c.want || w.log.HasHoles() {
-					t.Errorf("%s, replicated %t, clean %t: start %d, holes %t", name, replicated, clean,
-						w.log.StartOffset(), w.log.HasHoles())
-				}
-				must.Succeed(t, w.checkLog(w.log, max(c.want, 2)))
+				must.Succeed(t, w.checkLog(w.log, start))
 			}
 		}
 	}
 }
 
 func TestLosingBothCheckpointsKeepsTheRemoteRecords(t *testing.T) {
-	for _, c := range []struct{ replicated, together bool }{{false, true}, {true, true}, {true, false}} {
+	for _, c := range []struct{ replicated, again bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
 		w := fourEpochs(t)
 		w.offload(2)
 		w.restart(func() {
-			w.replicated, w.listed = c.replicated, !c.together
+			w.replicated = c.replicated
 			must.Succeed(t, w.mem.Remove(testDir+"/"+checkpoint.LeaderEpochFile))
 		})
-		if !c.together {
-			w.restart(func() { w.listed = false })
+		if c.again {
+			w.restart(func() {})
 		}
 		w.wantOffsets(0, 6, 13)
 		if offset, uncontested := w.log.UnconfirmedStart(); uncontested {
@@ -65,7 +56,6 @@ func TestEpochsWithoutEntriesKeepTheRemoteRecords(t *testing.T) {
 	w := fourEpochs(t)
 	w.offload(2)
 	w.restart(func() {
-		w.listed = false
 		must.Succeed(t, vfs.WriteFileAtomic(w.mem, testDir+"/"+checkpoint.LeaderEpochFile, []byte("0\n0\n")))
 	})
 	w.wantOffsets(0, 6, 13)

@@ -252,7 +252,6 @@ func (w *uploadLog) restart(change func()) {
 	w.t.Helper()
 	must.Succeed(w.t, w.close())
 	w.tick()
-	w.listed = true
 	change()
 	must.Succeed(w.t, w.open())
 }

@@ -139,7 +139,7 @@ func (m *Manager) makeLog(c *creation) (*commitlog.Log, error) {
 	}
 	f := foundDir{dir: c.dir, partitionDir: c.Partition.String(), tp: c.Partition}
 	o := m.logOptions(f, c.whole, Assignment{Assigned: true, TopicID: c.TopicID, Config: c.Config})
-	o.RecoveryPoint, o.StartOffset, o.StartListed, o.HighWatermark, o.Clean = 0, 0, false, 0, !c.existed
+	o.RecoveryPoint, o.StartOffset, o.HighWatermark, o.Clean = 0, 0, 0, !c.existed
 	log, err := commitlog.Open(o)
 	if err == nil && m.opts.Replicated {
 		if err = m.opts.FS.SyncDir(c.path); err != nil {

@@ -133,7 +133,6 @@ func (m *Manager) finishLoading(start time.Time, partitionDirs int) error {
 		return fmt.Errorf("load log directories: %w", ErrNoDirectory)
 	}
 	m.eachOnline(m.flushRecovered)
-	m.eachOnline(m.checkpointUnlistedStarts)
 	m.opts.Logger.Info("log directories loaded", "partitions", partitionDirs,
 		"took", m.opts.Clock().Sub(start).Round(time.Millisecond))
 	m.schedule()
@@ -250,8 +249,8 @@ func (m *Manager) logOptions(f foundDir, whole vfs.Whole, a Assignment) commitlo
 		ProducerIDExpirationMs: settings.ProducerIDExpirationMs,
 		VerifyTransactions:     settings.VerifyTransactions,
 	}
-	_, o.StartListed = f.dir.startOffsets[f.tp]
-	o.StartLost = d.startsLost && !o.StartListed
+	_, listed := f.dir.startOffsets[f.tp]
+	o.StartLost = d.startsLost && !listed
 	o.KeepIntact = d.pointsLost || d.clean.Found || !a.Assigned || f.state != layout.Live
 	if o.Replicated || !o.Clean {
 		o.FirstDirty = firstDirty(m.cleaner.FirstDirty(d.path, tp))
@@ -261,7 +260,7 @@ func (m *Manager) logOptions(f foundDir, whole vfs.Whole, a Assignment) commitlo
 	}
 	if f.state != layout.Live && (f.state != layout.Future || !a.Assigned) {
 		// The checkpoint entries describe another directory of the same partition.
-		o.RecoveryPoint, o.StartOffset, o.StartListed, o.HighWatermark = 0, 0, false, 0
+		o.RecoveryPoint, o.StartOffset, o.HighWatermark = 0, 0, 0
 	}
 	if m.opts.ReadOnly == nil {
 		o.ShortOfSpace, o.Reserved = m.spaceOf(d, o.Dir, whole == nil)

@@ -52,20 +52,6 @@ func (m *Manager) checkpointStartOffsets(d *directory) error {
 	return errors.Join(flushErr, err)
 }
 
-// checkpointUnlistedStarts writes the checkpoint after loading, if it lacks a tiered log. The next startup would
-// otherwise take that log's start offset from its leader epochs, which omit the remote records if they were restored.
-func (m *Manager) checkpointUnlistedStarts(d *directory) error {
-	if m.opts.ReadOnly != nil {
-		return nil
-	}
-	for tp, log := range m.onlineLogs(d) {
-		if _, listed := d.startOffsets[tp]; !listed && log.Tiered() {
-			return m.checkpointStartOffsets(d)
-		}
-	}
-	return nil
-}
-
 func (m *Manager) flushStarts(d *directory) error {
 	var group errgroup.Group
 	group.SetLimit(diskWorkers)

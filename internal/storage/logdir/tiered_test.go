@@ -63,8 +63,7 @@ func (m *mover) wantStartLine(dir string) {
 
 func TestTieredStartOutlastsRestarts(t *testing.T) {
 	m := newTieredMover(t)
-	early := m.crash(1)
-	must.Succeed(t, early.disk.Remove("/d/"+checkpoint.LogStartOffsetFile))
+	early := m.crash(1) // before a checkpoint has listed the partition
 	early.start()
 	early.wantRemotePart()
 

@@ -19,25 +19,21 @@ type Evidence struct {
 	Checkpoint int64 // 0 without an entry
 	FirstEpoch int64 // start offset of the first leader epoch, or FirstBase if there is none
 
-	Listed           bool // the checkpoint has an entry
-	CheckpointLost   bool // the checkpoint is corrupt or missing, and may have had an entry
-	EpochsLost       bool // the epochs were restored from the batches, or are known to be wrong
-	Tiered, HasPeers bool
+	CheckpointLost bool // the checkpoint is corrupt or missing, and may have had an entry
+	EpochsLost     bool // the epochs were restored from the batches, or are known to be wrong
+	Tiered         bool
 }
 
 // Start returns the log start offset. For a replica with peers, Checkpoint must be the result of [Evidence.Compare].
 //
 // A tiered log trusts the checkpoint, even if its epochs begin later, because an offset that is too high deletes remote
-// segments. It has no entry if tiering was enabled just before a crash, or if the checkpoint was lost. Kafka then
-// starts at 0. A partition's only replica uses intact epochs instead, which are trimmed whenever the offset rises.
+// segments, and an earlier startup may have restored the epochs from the local batches. Without an entry it starts at
+// 0, as in Kafka, until its leader has found the first remote segment.
 func (e Evidence) Start() int64 {
-	switch {
-	case !e.Tiered:
-		return max(e.Checkpoint, e.FirstBase)
-	case e.Listed || e.EpochsLost || e.HasPeers:
+	if e.Tiered {
 		return e.Checkpoint
 	}
-	return max(e.Checkpoint, min(e.FirstBase, e.FirstEpoch))
+	return max(e.Checkpoint, e.FirstBase)
 }
 
 // Compare returns the start offset that both files allow, and the higher one if they disagree.

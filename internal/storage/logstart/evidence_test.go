@@ -7,12 +7,10 @@ func TestStart(t *testing.T) {
 		Evidence
 		want int64
 	}{
-		"no entry":                  {Evidence{FirstBase: 6, FirstEpoch: 2}, 6},
-		"entry within a segment":    {Evidence{FirstBase: 6, Checkpoint: 7, Listed: true}, 7},
-		"tiered with later epochs":  {Evidence{Tiered: true, FirstBase: 6, FirstEpoch: 6, Checkpoint: 2, Listed: true}, 2},
-		"tiered with intact epochs": {Evidence{Tiered: true, FirstBase: 6, FirstEpoch: 2}, 2},
-		"tiered with lost epochs":   {Evidence{Tiered: true, FirstBase: 6, FirstEpoch: 6, EpochsLost: true}, 0},
-		"tiered with peers":         {Evidence{Tiered: true, FirstBase: 6, FirstEpoch: 6, HasPeers: true}, 0},
+		"no entry":                 {Evidence{FirstBase: 6, FirstEpoch: 2}, 6},
+		"entry within a segment":   {Evidence{FirstBase: 6, Checkpoint: 7}, 7},
+		"tiered with later epochs": {Evidence{Tiered: true, FirstBase: 6, FirstEpoch: 6, Checkpoint: 2}, 2},
+		"tiered without an entry":  {Evidence{Tiered: true, FirstBase: 6, FirstEpoch: 2}, 0},
 	} {
 		if got := c.Start(); got != c.want {
 			t.Errorf("%s: got %d, want %d", name, got, c.want)

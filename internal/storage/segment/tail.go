@@ -15,7 +15,7 @@ type logEnd struct {
 // tail is what the [Writer] shares with readers and rebuilds. A segment has one only while it is active. It changes
 // with every append, so publishing it as an immutable value would cost an allocation each time.
 type tail struct {
-	createdMs int64 // as in Kafka, only a truncation that empties the segment resets it
+	createdMs int64 // when the segment became active, or a truncation emptied it
 
 	// A change of these fields needs both Segment.mu and mu, and a read needs one of them. mu is never held during I/O.
 	mu      locks.Mutex
