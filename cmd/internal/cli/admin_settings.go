@@ -54,6 +54,8 @@ func adviseUnusedByAdmin(env *Env, settings Properties) {
 		usual, ok := producer[key]
 		return ok && settings[key] != usual && (key == "retries" || slices.Contains(consumer, key))
 	})
+	settings = maps.Clone(settings)
+	maps.DeleteFunc(settings, func(key, _ string) bool { return isRegistryKey(key) })
 	if unused := describeUnused(settings, append(silent, requestTimeoutKey, "bootstrap.controllers")); unused != "" {
 		env.Advise("these settings have no effect in this tool: %s", unused)
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -83,7 +84,18 @@ func (p *Parser) Options() []*Option { return p.options }
 
 // Parse reads a command line. It can fail with an *OptionError: an unknown option
 // or a missing argument. Values are converted later, when they are asked for.
-func (p *Parser) Parse(args []string) error {
+func (p *Parser) Parse(args []string) error { return cmp.Or(p.read(args), p.checkRequired()) }
+
+// ParseWithDefaults is like Parse, but adds the [ToolDefaults].
+func (p *Parser) ParseWithDefaults(env *Env, args []string) error {
+	if err := p.read(args); err != nil {
+		return err
+	}
+	p.addDefaults(env)
+	return p.checkRequired()
+}
+
+func (p *Parser) read(args []string) error {
 	p.args = args
 	for i := 0; i < len(args); {
 		token := args[i]
@@ -103,7 +115,7 @@ func (p *Parser) Parse(args []string) error {
 		}
 		i += used
 	}
-	return p.checkRequired()
+	return nil
 }
 
 func (p *Parser) checkRequired() error {

@@ -26,21 +26,12 @@ func (o *Option) Properties() (Properties, error) {
 	return LoadProperties(name)
 }
 
-// ClientSettings loads a file, unless its name is empty, and sets bootstrap.servers.
-func ClientSettings(file, bootstrap string) (settings Properties, err error) {
-	settings = Properties{}
-	if file != "" {
-		if settings, err = LoadProperties(file); err != nil {
-			return nil, err
-		}
-	}
-	settings["bootstrap.servers"] = bootstrap
-	return settings, nil
-}
-
 // LoadProperties is like [ReadProperties], but resolves config provider placeholders. It leaves resolution errors to
 // [NewClient], because command-line options may still override the affected settings.
 func LoadProperties(name string) (Properties, error) {
+	if name == defaultFile {
+		return loadDefaultFile()
+	}
 	settings, err := ReadProperties(name)
 	if err == nil {
 		settings, _ = settings.Resolved()

@@ -7,7 +7,7 @@ import (
 
 // Start parses a command line and handles --help and --version. A malformed line is a UsageError.
 func (p *Parser) Start(env *Env, args []string, intro string) error {
-	if err := p.Parse(args); err != nil {
+	if err := p.ParseWithDefaults(env, args); err != nil {
 		return &UsageError{err.Error()}
 	}
 	return p.HelpOrVersion(env, intro)

@@ -7,11 +7,9 @@
 package clustercmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 
@@ -108,8 +106,7 @@ func Command(env *cli.Env) *cobra.Command {
 func (o *options) addConnectionFlags(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&o.bootstrap, "bootstrap-server", "", "`HOST:PORT` of a broker; separate several with commas")
-	f.StringVar(&o.clientConfig, "command-config", "", "`FILE` with client settings")
-	_ = c.MarkFlagRequired("bootstrap-server") // fails only for an unknown flag
+	f.StringVar(&o.clientConfig, "command-config", "", cli.ConfigFlagHelp)
 }
 
 func (o *options) addFlags(c *cobra.Command) {
@@ -169,11 +166,12 @@ func (o *options) resumeAdvice(operation string) string {
 }
 
 func (o *options) newAdmin(env *cli.Env, out *output) (*cli.Admin, error) {
-	settings, err := cli.ClientSettings(o.clientConfig, o.bootstrap)
+	connection := cli.Connection{Bootstrap: o.bootstrap, File: o.clientConfig}
+	settings, err := connection.Load(env)
 	if err != nil {
-		_, cause := os.Stat(o.clientConfig) // for a missing file, err has only the name
-		return nil, fmt.Errorf("cannot read --command-config: %w", cmp.Or(cause, err))
+		return nil, err
 	}
+	o.bootstrap = settings["bootstrap.servers"]
 	settings["client.id"] = settings.Get("client.id", "tidemark-cluster")
 	clientEnv := *env
 	clientEnv.BriefWarnings, clientEnv.Stderr = true, out
@@ -184,6 +182,9 @@ func (o *options) newAdmin(env *cli.Env, out *output) (*cli.Admin, error) {
 			cause = cause.Cause
 		}
 		return nil, fmt.Errorf("cannot create the client: %w", cause)
+	}
+	if o.apply || o.cancel || connection.Bootstrap == "" {
+		connection.Announce(env, o.bootstrap)
 	}
 	return admin, nil
 }

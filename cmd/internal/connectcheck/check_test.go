@@ -221,7 +221,7 @@ func TestUnusableClientSettings(t *testing.T) {
 	delete(settings, "sasl.mechanism")
 	r := connecttest.Why(t, networkTo(""), settings, bootstrap)
 	must.Succeed(t, r.Check(2, "", "--command-config: sasl.mechanism is GSSAPI"))
-	settings = map[string]string{"security.protocol": "sasl_ssl", "sasl.mechanism": "PLAIN", "sasl.username": "app",
+	settings = map[string]string{"security.protocol": "sasl_ssl", "sasl.mechanism": "PLAIN",
 		"sasl.password": connecttest.Password}
 	must.Succeed(t, connecttest.Why(t, networkTo(""), settings, bootstrap).Check(2, "", "sasl.jaas.config"))
 }

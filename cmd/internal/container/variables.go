@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/logformat"
 	"tidemark/internal/config"
 	"tidemark/internal/java/properties"
@@ -86,6 +87,7 @@ func kafkaVariables(all map[string]string) map[string]string {
 	}
 	delete(variables, "KAFKA_HOME")       // the image sets it
 	delete(variables, logformat.Variable) // it is not a broker config
+	delete(variables, cli.ConfigVariable) // it is for the commands that run in the container
 	return variables
 }
 

@@ -37,6 +37,9 @@ permission on the group and the target topic. Without these permissions,
 pass --checkpoint-file. If the target does not support idempotent producers, the command
 warns that a retry may duplicate records.
 
+Each config file can also supply its address. The file in TIDEMARK_COMMAND_CONFIG describes the
+default target. For an address on the command line, it is used only if it lists that address.
+
 With --json, it prints one object of type "copy" per partition, even if the copy stops early.
 
 Exit status: 0 if everything was copied, 1 on an error, 128 plus the signal number after a
@@ -77,20 +80,35 @@ func Command(env *cli.Env) *cobra.Command {
 	f.StringVar(&o.checkpointFile, "checkpoint-file", "", "keep the progress in this `file`, not in the target cluster")
 	f.DurationVar(&o.timeout, "timeout", time.Minute, "fail after this `duration` without progress")
 	f.BoolVar(&o.json, "json", false, "print one JSON object per partition instead of text")
-	for _, name := range []string{"from", "bootstrap-server", "topic"} {
-		_ = cmd.MarkFlagRequired(name) // fails only for an unknown flag
-	}
+	_ = cmd.MarkFlagRequired("topic") // fails only for an unknown flag
+	cmd.MarkFlagsOneRequired("from", "from-config")
 	return cmd
 }
 
 // maxResponseBytes is the client library's maximum. A fetch response includes its first batch regardless of size.
 const maxResponseBytes = 1 << 30
 
-func connect(env *cli.Env, kind cli.ClientKind, address, file string) (*kgo.Client, error) {
-	settings, err := cli.ClientSettings(file, address)
-	if err != nil {
-		return nil, err
+// loadSettings uses the default config file only for a cluster whose address it lists, because it could belong to
+// either one.
+func (o options) loadSettings(env *cli.Env) (source, target cli.Properties, err error) {
+	from := cli.Connection{Bootstrap: o.from, File: o.fromConfig, FileFlag: "--from-config", Scope: cli.SameAddress}
+	if o.from == "" {
+		from.Scope = cli.NoDefault
 	}
+	if source, err = from.Load(env); errors.Is(err, cli.ErrNoAddress) {
+		err = errors.New("specify the source with --from, or with bootstrap.servers in the file of --from-config")
+	}
+	if err == nil {
+		target, err = o.targetConnection().Load(env)
+	}
+	return source, target, err
+}
+
+func (o options) targetConnection() cli.Connection {
+	return cli.Connection{Bootstrap: o.to, File: o.toConfig, Scope: cli.SameAddress}
+}
+
+func connect(env *cli.Env, kind cli.ClientKind, settings cli.Properties) (*kgo.Client, error) {
 	settings["client.id"] = settings.Get("client.id", "copy-topic")
 	return cli.NewClient(env, kind, settings, kgo.BrokerMaxReadBytes(maxResponseBytes))
 }
@@ -103,16 +121,22 @@ func (o options) run(ctx context.Context, env *cli.Env) error {
 		return fmt.Errorf("--timeout %s is not valid: use a positive duration, such as 5m", o.timeout)
 	}
 	o.as = cmp.Or(o.as, o.topic)
-	reader, err := connect(env, cli.Consumer, o.from, o.fromConfig)
+	from, to, err := o.loadSettings(env)
+	if err != nil {
+		return err
+	}
+	reader, err := connect(env, cli.Consumer, from)
 	if err != nil {
 		return err
 	}
 	defer reader.Close()
-	writer, err := connect(env, cli.Producer, o.to, o.toConfig)
+	writer, err := connect(env, cli.Producer, to)
 	if err != nil {
 		return err
 	}
 	defer writer.Close()
+	o.targetConnection().Announce(env, to["bootstrap.servers"])
+	o.from, o.to = from["bootstrap.servers"], to["bootstrap.servers"]
 	c := &copier{options: o, env: env, lastProgress: env.Now(),
 		source: &topic{client: reader, name: o.topic, timeout: o.timeout, advise: env.Advise},
 		target: &topic{client: writer, name: o.as, timeout: o.timeout, advise: env.Advise}}

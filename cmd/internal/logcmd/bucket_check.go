@@ -28,27 +28,46 @@ a running node or cluster. With such a source, the bucket can also come from --c
 // bucketFlags are the flags with which verify and repair check a bucket.
 type bucketFlags struct {
 	verifybucket.Options
-	bootstrap, clientConfig string
+	cluster  cli.Connection
+	settings cli.Properties // nil unless the remote log metadata comes from a cluster
 }
 
 func (f *bucketFlags) addTo(c *cobra.Command) {
-	c.Flags().StringVar(&f.bootstrap, "bootstrap-server", "", "`HOST:PORT` of a broker to read remote log metadata from")
-	c.Flags().StringVar(&f.clientConfig, "command-config", "", "`FILE` with client settings for --bootstrap-server")
+	c.Flags().StringVar(&f.cluster.Bootstrap, "bootstrap-server", "",
+		"`HOST:PORT` of a broker to read remote log metadata from")
+	c.Flags().StringVar(&f.cluster.File, "command-config", "", "`FILE` with client settings for --bootstrap-server")
 	c.Flags().DurationVar(&f.MinAge, "min-age", verifybucket.DefaultMinAge,
 		"`DURATION` after which an object without remote log metadata is considered abandoned")
 	c.Flags().BoolVar(&f.Deep, "deep", false, "download the remote segments, and check their batches and indexes")
 	noFiles(c, "bootstrap-server", "min-age")
 	c.Args = func(c *cobra.Command, args []string) error {
-		if f.bootstrap != "" {
+		if f.cluster.Bootstrap != "" || f.cluster.File != "" {
 			return nil
 		}
 		return requireDirs(c, args)
 	}
 }
 
+// loadSettings never takes the address from the default config file, because the objects of a bucket look abandoned to
+// any cluster but its own.
+func (f *bucketFlags) loadSettings(env *cli.Env, args []string) (err error) {
+	if slices.ContainsFunc(args, func(arg string) bool { return !strings.Contains(arg, "://") }) {
+		f.cluster.Scope = cli.NoDefault
+	}
+	if f.cluster.Bootstrap != "" || f.cluster.File != "" && len(args) == 0 {
+		f.settings, err = f.cluster.Load(env)
+	} else if f.cluster.File != "" {
+		env.Advise("warning: with a directory or bucket, --command-config has no effect without --bootstrap-server")
+	}
+	return err
+}
+
 // findBucket sets the store and the filters of f, and returns the arguments that are not buckets. f.Store stays nil if
 // there is no bucket to check.
 func (o *options) findBucket(ctx context.Context, args []string, f *bucketFlags) (dirs []string, err error) {
+	if err := f.loadSettings(o.env, args); err != nil {
+		return nil, err
+	}
 	dirs = slices.DeleteFunc(slices.Clone(args), o.isBucket)
 	var location *mount.Location
 	switch buckets := len(args) - len(dirs); {
@@ -61,13 +80,13 @@ func (o *options) findBucket(ctx context.Context, args []string, f *bucketFlags)
 			return nil, err
 		}
 		f.Store = location.Store
-	case f.bootstrap != "" || len(target.LogDirs(o.fs, dirs)) > 0:
-		if f.Store, err = o.configuredStore(); err != nil && f.bootstrap == "" {
+	case f.settings != nil || len(target.LogDirs(o.fs, dirs)) > 0:
+		if f.Store, err = o.configuredStore(); err != nil && f.settings == nil {
 			fmt.Fprintf(o.env.Stderr, "warning: remote storage is not checked: %v\n", err)
 			return dirs, nil
 		}
 	}
-	if err == nil && f.Store == nil && (f.bootstrap != "" || f.Deep || len(f.Forget) > 0) {
+	if err == nil && f.Store == nil && (f.settings != nil || f.Deep || len(f.Forget) > 0) {
 		err = errors.New("no bucket was specified: pass its address, or the broker's server.properties as --config")
 	}
 	if err != nil || f.Store == nil {
@@ -119,12 +138,15 @@ func (o *options) checkBucket(ctx context.Context, dirs []string, f bucketFlags,
 		}
 		return fn(result)
 	}
-	if f.bootstrap != "" {
+	if f.settings != nil {
 		admin, err := o.connect(f)
 		if err != nil {
 			return err
 		}
 		defer admin.Close()
+		if apply {
+			f.cluster.Announce(o.env, f.settings["bootstrap.servers"])
+		}
 		return run(livecluster.Source{Admin: admin})
 	}
 	if dirs := target.LogDirs(o.fs, dirs); len(dirs) > 0 {
@@ -139,15 +161,11 @@ func (o *options) checkBucket(ctx context.Context, dirs []string, f bucketFlags,
 }
 
 func (o *options) connect(f bucketFlags) (admin *cli.Admin, err error) {
-	settings, err := cli.ClientSettings(f.clientConfig, f.bootstrap)
-	if err != nil {
-		return nil, err
-	}
-	if admin, err = cli.NewAdmin(o.env, settings); err != nil {
+	if admin, err = cli.NewAdmin(o.env, f.settings); err != nil {
 		if failure := cli.AsFailure(err); failure.Cause != nil {
 			err = failure.Cause
 		}
-		return nil, fmt.Errorf("--bootstrap-server %s: %w", f.bootstrap, err)
+		return nil, fmt.Errorf("--bootstrap-server %s: %w", f.settings["bootstrap.servers"], err)
 	}
 	return admin, nil
 }

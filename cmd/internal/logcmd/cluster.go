@@ -1,15 +1,12 @@
 package logcmd
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"path"
 	"slices"
 	"strings"
 
-	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/clusterlog"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka"
@@ -29,15 +26,6 @@ func (c *clusterConnection) close() {
 	if c.Cluster != nil {
 		c.Close()
 	}
-}
-
-func (o *options) clientSettings() (cli.Properties, error) {
-	settings, err := cli.ClientSettings(o.cluster.clientConfig, o.cluster.bootstrap)
-	if err != nil {
-		_, missing := os.Stat(o.cluster.clientConfig) // Kafka's message for a missing file is only its name
-		return nil, fmt.Errorf("--command-config: %w", cmp.Or(missing, err))
-	}
-	return settings, nil
 }
 
 // clusterTargets returns the readable partitions that match --topic and --partition, and reports the others.

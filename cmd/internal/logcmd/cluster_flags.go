@@ -3,18 +3,37 @@ package logcmd
 import (
 	"errors"
 	"fmt"
+	"maps"
 
 	"github.com/spf13/cobra"
+
+	"tidemark/cmd/internal/cli"
 )
 
 // clusterHelp is part of the help of each command that calls addClusterFlags.
 const clusterHelp = `With --bootstrap-server instead of DIR, the command reads a running Tidemark or Kafka cluster,
 up to the high watermarks at its start. It needs Read permission on the topics. It joins no
 group, commits no offsets and creates no topic. If a topic does not exist, or a partition is
-offline, forbidden or corrupt, it reports that, reads the others, and exits with 2.`
+offline, forbidden or corrupt, it reports that, reads the others, and exits with 2.
+Without DIR, the address can also come from bootstrap.servers in the client settings.`
 
 // clusterFlags select a running cluster instead of directories and buckets.
-type clusterFlags struct{ bootstrap, clientConfig string }
+type clusterFlags struct {
+	bootstrap, clientConfig string
+	settings                cli.Properties // nil until they are loaded
+}
+
+// clientSettings loads the client settings once, and takes the address from them unless it was given.
+func (o *options) clientSettings() (_ cli.Properties, err error) {
+	c := &o.cluster
+	if c.settings == nil {
+		if c.settings, err = (cli.Connection{Bootstrap: c.bootstrap, File: c.clientConfig}).Load(o.env); err != nil {
+			return nil, err
+		}
+		c.bootstrap = c.settings["bootstrap.servers"]
+	}
+	return maps.Clone(c.settings), nil
+}
 
 // notForClusters lists the flags that apply only to files, with advice.
 var notForClusters = []struct{ flag, advice string }{
@@ -27,8 +46,7 @@ var notForClusters = []struct{ flag, advice string }{
 func (o *options) addClusterFlags(c *cobra.Command) {
 	c.Flags().StringVar(&o.cluster.bootstrap, "bootstrap-server", "",
 		"read the running cluster at `HOST:PORT` instead of DIR; separate several with commas")
-	c.Flags().StringVar(&o.cluster.clientConfig, "command-config", "",
-		"`FILE` with client settings for --bootstrap-server")
+	c.Flags().StringVar(&o.cluster.clientConfig, "command-config", "", cli.ConfigFlagHelp)
 	noFiles(c, "bootstrap-server")
 	c.Long += "\n\n" + clusterHelp
 	c.Args = o.checkSource
@@ -38,9 +56,15 @@ func (o *options) readsCluster() bool { return o.cluster.bootstrap != "" }
 
 // checkSource requires either paths or a cluster, and rejects the flags that belong to the other.
 func (o *options) checkSource(c *cobra.Command, args []string) error {
+	if len(args) == 0 && !o.readsCluster() {
+		if _, err := o.clientSettings(); err != nil && (o.cluster.clientConfig != "" || !errors.Is(err, cli.ErrNoAddress)) {
+			return err
+		}
+	}
 	if !o.readsCluster() {
 		if o.cluster.clientConfig != "" {
-			return errors.New("--command-config needs --bootstrap-server; pass the settings of a bucket as --config")
+			return errors.New("--command-config needs --bootstrap-server or bootstrap.servers instead of a path; " +
+				"pass the settings of a bucket as --config")
 		}
 		if err := requireDirs(c, args); err != nil {
 			return fmt.Errorf("%w; for a running cluster, pass --bootstrap-server", err)

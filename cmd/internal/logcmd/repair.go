@@ -102,7 +102,7 @@ func (o *options) repair(ctx context.Context, args []string, remote bucketFlags,
 	}
 	if err == nil && remote.Store != nil {
 		err = o.checkBucket(ctx, dirs, remote, apply, func(r *verifybucket.Result) error {
-			if remote.bootstrap == "" && r.Rebuilds() { // this recreates the partitions of __remote_log_metadata
+			if remote.settings == nil && r.Rebuilds() { // this recreates the partitions of __remote_log_metadata
 				before := len(left)
 				left = slices.DeleteFunc(left, func(f verify.Finding) bool {
 					return f.Topic == tier.MetadataTopic && f.Kind == verify.PartitionMissing

@@ -19,7 +19,7 @@ func (o *options) addWhyClientFlags(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&o.cluster.bootstrap, "bootstrap-server", "",
 		"connect as a Kafka client to `HOST:PORT`; separate several with commas")
-	f.StringVar(&o.cluster.clientConfig, "command-config", "", "`FILE` with client settings for --bootstrap-server")
+	f.StringVar(&o.cluster.clientConfig, "command-config", "", cli.ConfigFlagHelp)
 	f.Duration("timeout", connectcheck.DefaultTimeout, "with --bootstrap-server: `DURATION` to wait for each step")
 	noFiles(c, "bootstrap-server", "timeout")
 }
@@ -44,7 +44,7 @@ func (o *options) diagnoseAsClient(c *cobra.Command, dirs []string, q why.Questi
 	}
 	security, err := cli.LoadSecurity(o.env, settings)
 	if err != nil {
-		return nil, securityError(err, settings)
+		return nil, securityError(err)
 	}
 	client := connectcheck.Options{Bootstrap: o.cluster.bootstrap, ClientID: settings.Get("client.id", "tidemark-why"),
 		Security: security, Network: cmp.Or(o.env.Network, network.System), Now: o.env.Now, Timeout: timeout,
@@ -60,16 +60,12 @@ func (o *options) diagnoseAsClient(c *cobra.Command, dirs []string, q why.Questi
 }
 
 // securityError omits Java's wrapper exceptions if they only repeat their cause.
-func securityError(err error, settings cli.Properties) error {
+func securityError(err error) error {
 	failure := cli.AsFailure(err)
 	for f := failure; f.Cause != nil; f = f.Cause {
 		if strings.HasSuffix(f.Message, ": "+f.Cause.Message) {
 			failure = f.Cause
 		}
 	}
-	hint := ""
-	if settings["sasl.username"] != "" {
-		hint = "; replace librdkafka's sasl.username and sasl.password with the Java client's sasl.jaas.config"
-	}
-	return fmt.Errorf("--command-config: %w%s", failure.WithCauses(), hint)
+	return fmt.Errorf("--command-config: %w", failure.WithCauses())
 }

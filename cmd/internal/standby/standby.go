@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -25,8 +26,9 @@ broker. Run "add" again after a topic gets more partitions. In a Kafka 4.4 clust
 "add" must also reach the standby.`
 
 type options struct {
-	bootstrap, config string
-	node              int32
+	cluster  cli.Connection
+	settings cli.Properties // loaded by run
+	node     int32
 }
 
 // Command returns "tidemark standby".
@@ -40,11 +42,10 @@ func Command(env *cli.Env) *cobra.Command {
 			Example: "  tidemark standby " + use + " --bootstrap-server kafka1:9092 --node 7 orders payments",
 			RunE:    func(cmd *cobra.Command, topics []string) error { return o.run(cmd.Context(), env, topics, plan) }}
 		f := cmd.Flags()
-		f.StringVar(&o.bootstrap, "bootstrap-server", "", "`HOST:PORT` of a broker other than the standby")
-		f.StringVar(&o.config, "command-config", "", "`file` with settings for the client")
+		f.StringVar(&o.cluster.Bootstrap, "bootstrap-server", "", "`HOST:PORT` of a broker other than the standby")
+		f.StringVar(&o.cluster.File, "command-config", "", cli.ConfigFlagHelp)
 		f.Int32Var(&o.node, "node", 0, "node `id` of the standby")
-		_ = cmd.MarkFlagRequired("bootstrap-server") // fails only for an unknown flag
-		_ = cmd.MarkFlagRequired("node")
+		_ = cmd.MarkFlagRequired("node") // fails only for an unknown flag
 		root.AddCommand(cmd)
 	}
 	sub("add", "Start replicating topics to a standby", add)
@@ -53,20 +54,22 @@ func Command(env *cli.Env) *cobra.Command {
 }
 
 func (o options) connect(env *cli.Env, address string) (*cli.Admin, error) {
-	settings, err := cli.ClientSettings(o.config, address)
-	if err != nil {
-		return nil, err
-	}
+	settings := maps.Clone(o.settings)
+	settings["bootstrap.servers"] = address
 	return cli.NewAdmin(env, settings)
 }
 
 // run plans all topics before it changes any.
-func (o options) run(ctx context.Context, env *cli.Env, topics []string, plan planner) error {
-	admin, err := o.connect(env, o.bootstrap)
+func (o options) run(ctx context.Context, env *cli.Env, topics []string, plan planner) (err error) {
+	if o.settings, err = o.cluster.Load(env); err != nil {
+		return err
+	}
+	admin, err := cli.NewAdmin(env, o.settings)
 	if err != nil {
 		return err
 	}
 	defer admin.Close()
+	o.cluster.Announce(env, o.settings["bootstrap.servers"])
 	c, err := describe(ctx, admin, o.node)
 	if err != nil {
 		return err

@@ -64,7 +64,7 @@ func newOptions() *options {
 
 // parse parses the command line and rejects invalid combinations of options, in the same order as Kafka's tool.
 func (o *options) parse(env *cli.Env, args []string) error {
-	if err := o.parser.Parse(args); err != nil {
+	if err := o.parser.ParseWithDefaults(env, args); err != nil {
 		return cli.Usagef("%s", err)
 	}
 	actions := slices.DeleteFunc([]*cli.Option{o.add, o.remove, o.list}, func(a *cli.Option) bool { return !a.Has() })

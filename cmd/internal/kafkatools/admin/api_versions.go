@@ -45,7 +45,7 @@ func runAPIVersions(ctx context.Context, env *cli.Env, args []string) int {
 }
 
 func (o *apiVersionsOptions) run(ctx context.Context, env *cli.Env, args []string) error {
-	if err := o.parser.Parse(args); err != nil {
+	if err := o.parser.ParseWithDefaults(env, args); err != nil {
 		return err
 	}
 	if err := o.parser.HelpOrVersion(env, "This tool helps to retrieve broker version information."); err != nil {

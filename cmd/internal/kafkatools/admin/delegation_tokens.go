@@ -66,7 +66,7 @@ func runDelegationTokens(ctx context.Context, env *cli.Env, args []string) int {
 }
 
 func (t *tokenTool) run(ctx context.Context, args []string) (err error) {
-	if err := t.parser.Parse(args); err != nil {
+	if err := t.parser.ParseWithDefaults(t.env, args); err != nil {
 		return err
 	}
 	if err := t.parser.HelpOrVersion(t.env, tokensIntro); err != nil {

@@ -46,7 +46,7 @@ func runDeleteRecords(ctx context.Context, env *cli.Env, args []string) int {
 }
 
 func deleteRecords(ctx context.Context, env *cli.Env, o *deleteRecordsOptions, args []string) error {
-	if err := o.parser.Parse(args); err != nil {
+	if err := o.parser.ParseWithDefaults(env, args); err != nil {
 		return err
 	}
 	if err := o.parser.HelpOrVersion(env, deleteRecordsIntro); err != nil {

@@ -101,7 +101,7 @@ func (o *getOffsetsOptions) parse(env *cli.Env, args []string) (err error) {
 	if len(args) == 0 {
 		return cli.Usagef(getOffsetsIntro)
 	}
-	if err := o.parser.Parse(args); err != nil {
+	if err := o.parser.ParseWithDefaults(env, args); err != nil {
 		return cli.Fail(classTerse, "%s", err)
 	}
 	if err := o.parser.HelpOrVersion(env, getOffsetsIntro); err != nil {

@@ -62,7 +62,7 @@ func runLeaderElection(ctx context.Context, env *cli.Env, args []string) int {
 }
 
 func electLeaders(ctx context.Context, env *cli.Env, o *electionOptions, args []string) error {
-	if err := o.parser.Parse(args); err != nil {
+	if err := o.parser.ParseWithDefaults(env, args); err != nil {
 		return err
 	}
 	if err := o.parser.HelpOrVersion(env, electionIntro); err != nil {

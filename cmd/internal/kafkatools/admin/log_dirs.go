@@ -47,7 +47,7 @@ func runLogDirs(ctx context.Context, env *cli.Env, args []string) int {
 }
 
 func logDirs(ctx context.Context, env *cli.Env, o *logDirsOptions, args []string) error {
-	if err := o.parser.Parse(args); err != nil {
+	if err := o.parser.ParseWithDefaults(env, args); err != nil {
 		return err
 	}
 	if err := o.parser.HelpOrVersion(env, logDirsIntro); err != nil {

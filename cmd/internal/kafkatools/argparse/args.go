@@ -53,7 +53,7 @@ func (p *Parser) Parse(env *cli.Env, args []string) (command *Command, values Va
 		fmt.Fprint(env.Stdout, p.Help(nil))
 		return nil, nil, 0
 	}
-	command, values, s := p.read(args)
+	command, values, s := p.read(args, func(r *reader) { r.addDefaults(env) })
 	if s != nil {
 		return nil, nil, p.end(env, s)
 	}
@@ -62,7 +62,7 @@ func (p *Parser) Parse(env *cli.Env, args []string) (command *Command, values Va
 
 // ParseLine is Parse for a line that was typed at a prompt. If command is nil, reply is the help or the bare error.
 func (p *Parser) ParseLine(words []string) (command *Command, values Values, reply string) {
-	command, values, s := p.read(words)
+	command, values, s := p.read(words, func(*reader) {})
 	switch {
 	case s == nil:
 		return command, values, ""
@@ -111,12 +111,13 @@ func (p *Parser) optionsOf(command *Command) []Option {
 }
 
 // read reports a missing option last, so that a command's help is available without the required options.
-func (p *Parser) read(args []string) (*Command, Values, *parseExit) {
+func (p *Parser) read(args []string, addDefaults func(*reader)) (*Command, Values, *parseExit) {
 	outer := reader{options: p.optionsOf(nil), rest: args, values: Values{}, untilCommand: len(p.Commands) > 0}
 	if s := outer.read(); s != nil {
 		return nil, nil, s
 	}
 	if len(p.Commands) == 0 {
+		addDefaults(&outer)
 		return nil, outer.values, outer.finish()
 	}
 	command, s := p.command(outer.rest)
@@ -125,6 +126,8 @@ func (p *Parser) read(args []string) (*Command, Values, *parseExit) {
 	}
 	inner := reader{options: p.optionsOf(command), rest: outer.rest[1:], values: outer.values}
 	if s = inner.read(); s == nil {
+		addDefaults(&outer)
+		addDefaults(&inner)
 		if s := outer.finish(); s != nil {
 			return nil, nil, s
 		}

@@ -2,9 +2,25 @@ package argparse
 
 import (
 	"fmt"
+	"strings"
 
 	"tidemark/cmd/internal/cli"
 )
+
+// addDefaults applies [cli.ToolDefaults] if the options are those of a client. In kafka-cluster, --config is another
+// name for --command-config.
+func (r *reader) addDefaults(env *cli.Env) {
+	if r.find(func(o Option) bool { return o.Name == "--command-config" }) == nil || r.values.Has("--config") {
+		return
+	}
+	given := map[string][]string{}
+	for name := range r.values {
+		given[strings.TrimPrefix(name, "--")] = r.values.All(name)
+	}
+	for name, value := range cli.ToolDefaults(env, given) {
+		r.values["--"+name] = value
+	}
+}
 
 // Settings reads the file of --command-config, or of the deprecated option that it replaces.
 func (v Values) Settings(env *cli.Env, deprecated string) (cli.Properties, error) {

@@ -172,7 +172,7 @@ type configsCommand struct {
 }
 
 func (c *configsCommand) main(ctx context.Context, args []string) error {
-	if err := c.parser.Parse(args); err != nil {
+	if err := c.parser.ParseWithDefaults(c.env, args); err != nil {
 		return err
 	}
 	if err := c.parser.HelpOrVersion(c.env, configsIntro); err != nil {

@@ -140,7 +140,7 @@ func (o *consumerOptions) run(ctx context.Context, env *cli.Env, args []string) 
 
 // read parses the command line. A Failure represents an exception that Kafka's tool does not catch.
 func (o *consumerOptions) read(env *cli.Env, args []string) (c consumeConfig, err error) {
-	if err := o.parser.Parse(args); err != nil {
+	if err := o.parser.ParseWithDefaults(env, args); err != nil {
 		return c, cli.Usagef("%s", err)
 	}
 	intro, check := consumerIntro, o.checkRequired

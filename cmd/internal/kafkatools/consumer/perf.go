@@ -103,7 +103,7 @@ func (o *consumerPerfOptions) run(ctx context.Context, env *cli.Env, args []stri
 
 // check validates the command line.
 func (o *consumerPerfOptions) check(env *cli.Env, args []string) error {
-	if err := o.parser.Parse(args); err != nil {
+	if err := o.parser.ParseWithDefaults(env, args); err != nil {
 		return cli.Usagef("%s", err)
 	}
 	subject, required := "consumer", []*cli.Option{o.bootstrap}

@@ -65,7 +65,7 @@ type groupsCommand struct {
 
 func (of groupType) run(ctx context.Context, env *cli.Env, args []string) int {
 	c := &groupsCommand{groupsOptions: newGroupsOptions(of), client: client{env: env}}
-	err := c.parser.Parse(args)
+	err := c.parser.ParseWithDefaults(c.env, args)
 	if err == nil {
 		err = c.checkAvailable()
 	}

@@ -101,7 +101,7 @@ func runConsoleProducer(ctx context.Context, env *cli.Env, args []string) int {
 }
 
 func produceLines(ctx context.Context, env *cli.Env, o *producerOptions, args []string) error {
-	if err := o.parser.Parse(args); err != nil {
+	if err := o.parser.ParseWithDefaults(env, args); err != nil {
 		return cli.Usagef("%s", err)
 	}
 	if err := o.check(env); err != nil {

@@ -116,7 +116,7 @@ type job struct {
 
 func run(ctx context.Context, env *cli.Env, args []string) int {
 	j := &job{options: newOptions(), env: env}
-	if err := j.parser.Parse(args); err != nil {
+	if err := j.parser.ParseWithDefaults(j.env, args); err != nil {
 		return j.parser.Finish(env, err,
 			func(f *cli.Failure) { fmt.Fprint(env.Stderr, `Exception in thread "main" `, f.Trace()) })
 	}

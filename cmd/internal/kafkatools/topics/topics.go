@@ -134,7 +134,7 @@ func (c *topicsCommand) finish(err error) int {
 }
 
 func (c *topicsCommand) prepare(args []string) error {
-	if err := c.parser.Parse(args); err != nil {
+	if err := c.parser.ParseWithDefaults(c.env, args); err != nil {
 		return err
 	}
 	if len(args) == 0 {

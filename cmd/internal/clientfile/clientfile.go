@@ -1,0 +1,142 @@
+// Package clientfile reads the config file of a Java or librdkafka client, and returns it in the Java client's
+// spelling. If a file has a setting in both spellings, Java's is used. Errors and warnings never quote a secret.
+package clientfile
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"tidemark/internal/config/provider"
+	"tidemark/internal/java/textfile"
+)
+
+// File is the content of a client's config file.
+type File struct {
+	// Brokers and Controllers are comma-separated addresses. They may be empty.
+	Brokers, Controllers string
+	// NamesCluster is set if the file has an address, even an invalid one.
+	NamesCluster bool
+	// Settings has everything except the addresses.
+	Settings map[string]string
+	// Warnings lists the security settings that have no effect.
+	Warnings []string
+}
+
+// Read reads a config file, and the PEM files that its librdkafka settings name.
+func Read(name string) (*File, error) { return read(name, (*File).translate) }
+
+// ReadForHTTPS is like [Read], but translates only the TLS settings, regardless of security.protocol.
+func ReadForHTTPS(name string) (*File, error) { return read(name, (*File).TranslateTLS) }
+
+func read(name string, translate func(*File) error) (*File, error) {
+	data, err := textfile.ReadBytes(name)
+	if err != nil {
+		return nil, err
+	}
+	settings, err := parse(data)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	f := new(File)
+	f.Settings, _ = provider.Resolve(settings, provider.LocalSystem()) // creating a client reports what is unresolved
+	if err := translate(f); err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return f, nil
+}
+
+func (f *File) translate() (err error) {
+	protocol := strings.ToUpper(cmp.Or(f.text("security.protocol"), "PLAINTEXT"))
+	f.rename("metadata.broker.list", "bootstrap.servers")
+	f.Brokers = f.takeAddresses("bootstrap.servers", protocol)
+	f.Controllers = f.takeAddresses("bootstrap.controllers", protocol)
+	switch protocol {
+	case "PLAINTEXT":
+		f.ignore("security.protocol is PLAINTEXT", slices.Concat(saslCredentials, tlsStores)...)
+	case "SSL":
+		f.ignore("security.protocol is SSL instead of SASL_SSL", saslCredentials...)
+		err = f.TranslateTLS()
+	case "SASL_PLAINTEXT":
+		f.ignore("security.protocol is SASL_PLAINTEXT instead of SASL_SSL", tlsStores...)
+		err = f.translateSASL()
+	case "SASL_SSL":
+		err = cmp.Or(f.TranslateTLS(), f.translateSASL())
+	default:
+		err = errors.New("security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, without quotes or a comment")
+	}
+	for key := range f.Settings {
+		if matches(key, librdkafkaKeys) || matches(key, librdkafkaTuning) {
+			delete(f.Settings, key)
+		}
+	}
+	return err
+}
+
+// takeAddresses accepts what librdkafka does: spaces as separators, a protocol prefix, and a missing port.
+func (f *File) takeAddresses(key, protocol string) string {
+	list := f.text(key)
+	f.NamesCluster = f.NamesCluster || list != ""
+	if strings.ContainsAny(list, `@="'#;$`) {
+		f.ignore("it is not a plain list of HOST:PORT", key)
+		return ""
+	}
+	delete(f.Settings, key)
+	addresses := strings.Fields(strings.ReplaceAll(list, ",", " "))
+	for i, address := range addresses {
+		if prefix, rest, found := strings.Cut(address, "://"); found {
+			address, _, _ = strings.Cut(rest, "/")
+			if !strings.EqualFold(prefix, protocol) {
+				f.warn("the prefix %s:// has no effect: security.protocol selects the protocol, and is %s", prefix, protocol)
+			}
+		}
+		if host := strings.Trim(address, "[]"); !strings.Contains(host, ":") || net.ParseIP(host) != nil {
+			address = net.JoinHostPort(host, "9092")
+		}
+		addresses[i] = address
+	}
+	return strings.Join(addresses, ",")
+}
+
+func (f *File) text(key string) string { return strings.TrimSpace(f.Settings[key]) }
+
+func (f *File) has(key string) bool { return f.text(key) != "" }
+
+func (f *File) warn(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(f.Warnings, text) {
+		f.Warnings = append(f.Warnings, text)
+	}
+}
+
+// ignore removes keys, and warns about those that were set.
+func (f *File) ignore(reason string, keys ...string) {
+	var set []string
+	for _, key := range keys {
+		if f.has(key) {
+			set = append(set, key)
+		}
+		delete(f.Settings, key)
+	}
+	if len(set) > 0 {
+		f.warn("ignoring %s, because %s", strings.Join(set, ", "), reason)
+	}
+}
+
+// overridden ignores keys if one of the preferred keys is set, and reports whether it did.
+func (f *File) overridden(keys []string, preferred ...string) bool {
+	i := slices.IndexFunc(preferred, f.has)
+	if i >= 0 {
+		f.ignore(preferred[i]+" is set", keys...)
+	}
+	return i >= 0
+}
+
+// rename copies the value of a librdkafka key to Java's key.
+func (f *File) rename(from, to string) {
+	if f.has(from) && f.text(from) != f.text(to) && !f.overridden([]string{from}, to) {
+		f.Settings[to] = f.Settings[from]
+	}
+}

@@ -1,0 +1,120 @@
+package clientfile
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"tidemark/internal/java/textfile"
+)
+
+const pemBegin = "-----BEGIN"
+
+var (
+	caKeys       = []string{"ssl.ca.location", "ssl.ca.pem"}
+	identityKeys = []string{"ssl.certificate.location", "ssl.certificate.pem", "ssl.key.location", "ssl.key.pem"}
+	truststores  = []string{"ssl.truststore.location", "ssl.truststore.certificates"}
+	keystores    = []string{"ssl.keystore.location", "ssl.keystore.certificate.chain", "ssl.keystore.key"}
+	tlsStores    = slices.Concat(caKeys, identityKeys, truststores, keystores)
+)
+
+// TranslateTLS adds Java's equivalents of librdkafka's ssl.* settings.
+func (f *File) TranslateTLS() error {
+	const hostCheck, verification = "ssl.endpoint.identification.algorithm", "enable.ssl.certificate.verification"
+	if strings.EqualFold(f.text(hostCheck), "none") {
+		f.Settings[hostCheck] = ""
+	}
+	if slices.Contains([]string{"false", "f", "0"}, strings.ToLower(f.text(verification))) {
+		f.ignore("certificates are always verified; set ssl.ca.location to the broker's CA or self-signed certificate",
+			verification)
+	}
+	if !strings.Contains(f.text("ssl.cipher.suites"), "_") {
+		f.ignore("OpenSSL's cipher names are not supported", "ssl.cipher.suites")
+	}
+	if !f.overridden(caKeys, truststores...) {
+		certificates, err := f.pem("ssl.ca")
+		if err != nil {
+			return err
+		}
+		if certificates != "" {
+			f.Settings["ssl.truststore.type"], f.Settings["ssl.truststore.certificates"] = "PEM", certificates
+		}
+	}
+	return f.translateIdentity()
+}
+
+func (f *File) translateIdentity() error {
+	const incomplete = "a client needs both a certificate and its key"
+	if !f.has("ssl.keystore.certificate.chain") {
+		f.ignore(incomplete, "ssl.keystore.key")
+	}
+	if f.overridden(identityKeys, keystores...) {
+		return nil
+	}
+	chain, chainErr := f.pem("ssl.certificate")
+	key, keyErr := f.pem("ssl.key")
+	if chain == "" || key == "" {
+		f.ignore(incomplete, slices.Concat(identityKeys, []string{"ssl.key.password", "ssl.keystore.password"})...)
+		return cmp.Or(chainErr, keyErr)
+	}
+	f.Settings["ssl.keystore.type"] = "PEM"
+	f.Settings["ssl.keystore.certificate.chain"], f.Settings["ssl.keystore.key"] = chain, key
+	return nil
+}
+
+// pem returns the text of PREFIX.pem or of the file in PREFIX.location, or "" if neither is set.
+func (f *File) pem(prefix string) (text string, err error) {
+	inline, location := prefix+".pem", prefix+".location"
+	name := f.text(location)
+	switch {
+	case f.overridden([]string{location}, inline):
+		if !strings.Contains(f.text(inline), pemBegin) {
+			return "", fmt.Errorf("%s is not PEM text; the name of a file belongs in %s", inline, location)
+		}
+		return f.text(inline), nil
+	case name == "" || name == "probe": // librdkafka's name for the system's CAs
+		return "", nil
+	case strings.Contains(name, pemBegin):
+		return "", fmt.Errorf("%s is not the name of a file; PEM text belongs in %s", location, inline)
+	}
+	if info, statErr := os.Stat(name); statErr == nil && info.IsDir() && strings.HasSuffix(prefix, ".ca") {
+		text, err = readCADirectory(name)
+	} else {
+		text, err = textfile.Read(name)
+	}
+	if err == nil && !strings.Contains(text, pemBegin) {
+		err = fmt.Errorf("%s contains no PEM data", name)
+	}
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", location, err)
+	}
+	return text, nil
+}
+
+// readCADirectory reads only the files that OpenSSL would trust, which are named after the hash of their subject.
+func readCADirectory(dir string) (string, error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return "", err
+	}
+	hashedName := []string{strings.Repeat("[0-9a-f]", 8) + ".[0-9]*"}
+	var all []string
+	for _, entry := range entries {
+		if !matches(entry.Name(), hashedName) {
+			continue
+		}
+		text, err := textfile.Read(filepath.Join(dir, entry.Name()))
+		if err != nil && !errors.Is(err, os.ErrNotExist) { // a link may outlive its certificate
+			return "", err
+		}
+		all = append(all, text)
+	}
+	if len(all) == 0 {
+		return "", fmt.Errorf("%s has no hashed certificate names: run openssl rehash on it, or specify the CA's file", dir)
+	}
+	return strings.Join(all, "\n"), nil
+}
