@@ -123,7 +123,7 @@ func rootCommand(env *cli.Env) *cobra.Command {
 		logcmd.WhyCommand(env), clustercmd.Command(env))
 	groupCommands(root)
 	for _, t := range tools {
-		root.AddCommand(toolCommand(t))
+		root.AddCommand(toolCommand(env, t))
 	}
 	return root
 }

@@ -42,6 +42,9 @@ func (f *File) translateSASL() (err error) {
 	if mechanism == "AWS_MSK_IAM" || strings.HasPrefix(f.text(handlerKey), "software.amazon.msk.") {
 		return errors.New("IAM authentication for Amazon MSK is not supported: use the cluster's SCRAM or TLS listener")
 	}
+	if !slices.Contains([]string{"", "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER", "GSSAPI"}, mechanism) {
+		return errors.New("sasl.mechanism must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI")
+	}
 	if mechanism != "OAUTHBEARER" {
 		f.ignore("sasl.mechanism is not OAUTHBEARER", clientSecretKey)
 	}

@@ -100,6 +100,9 @@ func Command(env *cli.Env) *cobra.Command {
 	c.Flags().BoolVar(&o.allTopics, "all-topics", false, "change all topics, including internal ones")
 	root.AddCommand(acceptLossCommand(env))
 	root.Example += "\n" + acceptLossExample
+	for _, c := range root.Commands() {
+		_ = c.RegisterFlagCompletionFunc("topic", cli.TopicCompletion(env)) // fails if there is no such flag
+	}
 	return root
 }
 

@@ -82,6 +82,10 @@ func Command(env *cli.Env) *cobra.Command {
 	f.BoolVar(&o.json, "json", false, "print one JSON object per partition instead of text")
 	_ = cmd.MarkFlagRequired("topic") // fails only for an unknown flag
 	cmd.MarkFlagsOneRequired("from", "from-config")
+	_ = cmd.RegisterFlagCompletionFunc("topic",
+		func(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
+			return o.sourceConnection().CompleteTopics(cmd.Context(), env, prefix)
+		})
 	return cmd
 }
 
@@ -91,17 +95,21 @@ const maxResponseBytes = 1 << 30
 // loadSettings uses the default config file only for a cluster whose address it lists, because it could belong to
 // either one.
 func (o options) loadSettings(env *cli.Env) (source, target cli.Properties, err error) {
-	from := cli.Connection{Bootstrap: o.from, File: o.fromConfig, FileFlag: "--from-config", Scope: cli.SameAddress}
-	if o.from == "" {
-		from.Scope = cli.NoDefault
-	}
-	if source, err = from.Load(env); errors.Is(err, cli.ErrNoAddress) {
+	if source, err = o.sourceConnection().Load(env); errors.Is(err, cli.ErrNoAddress) {
 		err = errors.New("specify the source with --from, or with bootstrap.servers in the file of --from-config")
 	}
 	if err == nil {
 		target, err = o.targetConnection().Load(env)
 	}
 	return source, target, err
+}
+
+func (o options) sourceConnection() cli.Connection {
+	c := cli.Connection{Bootstrap: o.from, File: o.fromConfig, FileFlag: "--from-config", Scope: cli.SameAddress}
+	if o.from == "" {
+		c.Scope = cli.NoDefault
+	}
+	return c
 }
 
 func (o options) targetConnection() cli.Connection {

@@ -2,24 +2,15 @@ package logcmd
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
-	"tidemark/internal/human"
-	"tidemark/internal/human/printable"
 	"tidemark/internal/offline/inspect"
-	"tidemark/internal/offline/schemas"
-	"tidemark/internal/offline/target"
 )
 
 const catHelp = `Cat prints records in offset order, starting at --from and stopping before --to. Each bound is
@@ -32,6 +23,7 @@ The formats are:
   text   offset, time, key and value, separated by tabs; binary data is shown in hex
   json   one object per record (the same as --json)
   hex    a hex dump of key and value
+  raw    only the value and a newline, for tools such as jq; escaped only on a terminal
 
 The filter --key-equals takes a whole key as literal text, and --key-hex takes its bytes in
 hex. Both use the key index where there is one. The filters --key and --grep take regular
@@ -72,7 +64,7 @@ type catOptions struct {
 	from, to, key, grep, format, isolation, sort string
 	keyEquals, keyHex                            *string // nil if not given; a key may be empty
 	limit                                        int64
-	control, newest, explain                     bool
+	control, newest, explain, headers            bool
 	decodeFlags
 }
 
@@ -80,7 +72,7 @@ func (a *catOptions) committed() bool   { return a.isolation == "read_committed"
 func (a *catOptions) sortsByTime() bool { return a.sort == "time" }
 
 var (
-	catFormats = []string{"text", "json", "hex"}
+	catFormats = []string{"text", "json", "hex", "raw"}
 	catOrders  = []string{"offset", "time"}
 	isolations = []string{"read_uncommitted", "read_committed"}
 )
@@ -105,6 +97,7 @@ func catCommand(o *options) *cobra.Command {
 	f.StringVar(&a.isolation, "isolation", isolations[0], strings.Join(isolations, " or "))
 	f.Int64Var(&a.limit, "limit", 0,
 		"stop after this many records per partition, or in total with --sort time (0: no limit)")
+	f.BoolVar(&a.headers, "headers", false, "show the headers in text and hex output")
 	f.BoolVar(&a.control, "control", false, "show control records too")
 	a.addTo(c)
 	a.addExplainFlag(c)
@@ -150,14 +143,14 @@ func (a *catOptions) check() error {
 }
 
 func (o *options) cat(args []string, a catOptions) error {
-	if err := a.check(); err != nil {
+	if err := cmp.Or(a.check(), o.checkFormat(a)); err != nil {
 		return err
 	}
 	in, err := o.openRecords(args)
 	if err != nil {
 		return err
 	}
-	out, warned := &watchedWriter{Writer: bufio.NewWriterSize(o.env.Stdout, 64<<10)}, false
+	out, warned := &watchedWriter{Writer: bufio.NewWriterSize(o.recordOutput(a), 64<<10)}, false
 	err = o.printInOrder(a, out, func(add func(inspect.Line) error) error {
 		return o.scanEach("cat", args, in, a, func(s partitionScan) error {
 			warn := s.wanted.Warn
@@ -175,100 +168,4 @@ func (o *options) cat(args []string, a catOptions) error {
 			`needs --decode and its JSON, as in --key-equals '"order-1"'`)
 	}
 	return nil
-}
-
-func (o *options) recordFormat(a catOptions, in input, t target.Target) inspect.Format {
-	p := recordPrinter{target: t, zone: in.zone}
-	if len(in.targets) > 1 || o.live.incomplete {
-		p.prefix = printable.Line(t.Name()) + "\t"
-	}
-	switch {
-	case a.format == "json" || o.json:
-		return p.json
-	case a.format == "hex":
-		return p.hex
-	}
-	return p.text
-}
-
-type watchedWriter struct {
-	*bufio.Writer
-	used bool
-}
-
-func (w *watchedWriter) Write(p []byte) (int, error) {
-	w.used = true
-	return w.Writer.Write(p)
-}
-
-// catLine is a record with its partition, as JSON.
-type catLine struct {
-	Type      string `json:"type"` // "record"
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	inspect.DecodedRecord
-}
-
-// recordPrinter has an [inspect.Format] for each value of --format.
-type recordPrinter struct {
-	target target.Target
-	prefix string
-	zone   *time.Location
-}
-
-func (p recordPrinter) json(out []byte, r *inspect.DecodedRecord) ([]byte, error) {
-	b := bytes.NewBuffer(out)
-	err := writeJSON(b, catLine{"record", p.target.Topic, p.target.Partition, *r})
-	return b.Bytes(), err
-}
-
-func (p recordPrinter) hex(out []byte, r *inspect.DecodedRecord) ([]byte, error) {
-	return fmt.Appendf(out, "%soffset %d  %s  key %s\n%svalue %s\n%s", p.prefix, r.Offset,
-		human.FormatTime(r.Timestamp, p.zone), sizeText(r.Key), hex.Dump(r.Key), sizeText(r.Value), hex.Dump(r.Value)), nil
-}
-
-func (p recordPrinter) text(out []byte, r *inspect.DecodedRecord) ([]byte, error) {
-	out = strconv.AppendInt(append(out, p.prefix...), r.Offset, 10)
-	for _, text := range [...]string{human.FormatTime(r.Timestamp, p.zone), column(r.Key, r.DecodedKey),
-		column(r.Value, r.DecodedValue)} {
-		out = append(append(out, '\t'), text...)
-	}
-	if r.Control != "" {
-		out = append(append(out, "\tcontrol "...), r.Control...)
-	}
-	return append(out, '\n'), nil
-}
-
-// column formats a key or value as JSON if it was decoded. JSON has its own escapes, so it needs no quotes.
-func column(stored inspect.Text, d *schemas.Decoded) string {
-	if d == nil || d.Error != "" {
-		return columnText(stored)
-	}
-	return string(d.JSON)
-}
-
-func sizeText(b inspect.Text) string {
-	if b == nil {
-		return "null"
-	}
-	return numFmt.Count(int64(len(b)), "byte")
-}
-
-// columnText formats a key or value so that it fits one column: text as it is, text with control characters in quotes,
-// and binary data in hex.
-func columnText(b inspect.Text) string {
-	if b == nil {
-		return "null"
-	}
-	if !utf8.Valid(b) {
-		return "0x" + hex.EncodeToString(b)
-	}
-	if text := string(b); printable.Line(text) == text {
-		return text
-	}
-	quoted := strconv.Quote(string(b))
-	if strings.Contains(quoted, `\x`) {
-		return "0x" + hex.EncodeToString(b)
-	}
-	return quoted
 }

@@ -7,13 +7,18 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tidemark/cmd/internal/cli"
 	"tidemark/internal/human/printable"
 	"tidemark/internal/offline/target"
 )
 
-// completeTopics offers the topics in the directories that are already on the command line.
-func (o *options) completeTopics(_ *cobra.Command, args []string, prefix string) ([]string,
+// completeTopics offers the topics in the directories that are already on the command line, or else those of
+// the cluster.
+func (o *options) completeTopics(c *cobra.Command, args []string, prefix string) ([]string,
 	cobra.ShellCompDirective) {
+	if len(args) == 0 {
+		return cli.TopicCompletion(o.env)(c, args, prefix)
+	}
 	return o.complete(args, prefix, func(t target.Target) string { return t.Topic })
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -31,10 +32,27 @@ func newOutput(stream io.Writer) *output {
 	return w
 }
 
-func (w *output) Write(p []byte) (int, error) {
+// Write escapes p in chunks, because escaping copies the text.
+func (w *output) Write(p []byte) (written int, _ error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	n, err := w.text.Write(p)
+	for chunk := range slices.Chunk(p, 64<<10) {
+		n, err := w.text.Write(chunk)
+		if written += n; err != nil {
+			w.failed = cmp.Or(w.failed, err)
+			return written, err
+		}
+	}
+	return written, nil
+}
+
+// unescaped writes bytes to an output unchanged.
+type unescaped struct{ *output }
+
+func (w unescaped) Write(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	n, err := w.stream().Write(p)
 	w.failed = cmp.Or(w.failed, err)
 	return n, err
 }

@@ -41,6 +41,7 @@ func Command(env *cli.Env) *cobra.Command {
 		cmd := &cobra.Command{Use: use + " TOPIC...", Short: short, Long: help, Args: cobra.MinimumNArgs(1),
 			Example: "  tidemark standby " + use + " --bootstrap-server kafka1:9092 --node 7 orders payments",
 			RunE:    func(cmd *cobra.Command, topics []string) error { return o.run(cmd.Context(), env, topics, plan) }}
+		cmd.ValidArgsFunction = cli.TopicCompletion(env)
 		f := cmd.Flags()
 		f.StringVar(&o.cluster.Bootstrap, "bootstrap-server", "", "`HOST:PORT` of a broker other than the standby")
 		f.StringVar(&o.cluster.File, "command-config", "", cli.ConfigFlagHelp)

@@ -1,0 +1,161 @@
+package logcmd
+
+import (
+	"bufio"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/human"
+	"tidemark/internal/human/printable"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/schemas"
+	"tidemark/internal/offline/target"
+)
+
+func (o *options) checkFormat(a catOptions) error {
+	if a.format == "raw" && (o.json || a.headers || a.control) {
+		return errors.New("--format raw prints only values: it cannot be combined with --json, --headers or --control")
+	}
+	return nil
+}
+
+// recordOutput returns standard output. Raw values are escaped only on a terminal.
+func (o *options) recordOutput(a catOptions) io.Writer {
+	if a.format == "raw" && !cli.IsTerminal(o.stdout.stream()) {
+		return unescaped{o.stdout}
+	}
+	return o.stdout
+}
+
+func (o *options) recordFormat(a catOptions, in input, t target.Target) inspect.Format {
+	p := recordPrinter{target: t, zone: in.zone, headers: a.headers}
+	if len(in.targets) > 1 || o.live.incomplete {
+		p.prefix = printable.Line(t.Name()) + "\t"
+	}
+	switch {
+	case a.format == "json" || o.json:
+		return p.json
+	case a.format == "hex":
+		return p.hex
+	case a.format == "raw":
+		return p.raw
+	}
+	return p.text
+}
+
+type watchedWriter struct {
+	*bufio.Writer
+	used bool
+}
+
+func (w *watchedWriter) Write(p []byte) (int, error) {
+	w.used = true
+	return w.Writer.Write(p)
+}
+
+// recordPrinter has an [inspect.Format] for each value of --format.
+type recordPrinter struct {
+	target  target.Target
+	prefix  string
+	zone    *time.Location
+	headers bool
+}
+
+func (p recordPrinter) json(out []byte, r *inspect.DecodedRecord) ([]byte, error) {
+	return catLine{"record", p.target.Topic, p.target.Partition, *r}.appendJSON(out)
+}
+
+func (recordPrinter) raw(out []byte, r *inspect.DecodedRecord) ([]byte, error) {
+	value := []byte(r.Value)
+	if d := r.DecodedValue; d != nil && d.Error == "" {
+		value = d.JSON
+	}
+	return append(append(slices.Grow(out, len(value)+1), value...), '\n'), nil
+}
+
+func (p recordPrinter) hex(out []byte, r *inspect.DecodedRecord) ([]byte, error) {
+	out = fmt.Appendf(out, "%soffset %d  %s  key %s\n%svalue %s\n%s", p.prefix, r.Offset,
+		human.FormatTime(r.Timestamp, p.zone), sizeText(r.Key), hex.Dump(r.Key), sizeText(r.Value), hex.Dump(r.Value))
+	if p.headers {
+		for _, h := range r.Headers {
+			out = fmt.Appendf(out, "header %s %s\n%s", headerText(h.Key), sizeText(h.Value), hex.Dump(h.Value))
+		}
+	}
+	return out, nil
+}
+
+func (p recordPrinter) text(out []byte, r *inspect.DecodedRecord) ([]byte, error) {
+	out = strconv.AppendInt(append(out, p.prefix...), r.Offset, 10)
+	for _, text := range [...]string{human.FormatTime(r.Timestamp, p.zone), column(r.Key, r.DecodedKey),
+		column(r.Value, r.DecodedValue)} {
+		out = append(append(out, '\t'), text...)
+	}
+	if p.headers {
+		out = appendHeaders(append(out, '\t'), r.Headers)
+	}
+	if r.Control != "" {
+		out = append(append(out, "\tcontrol "...), r.Control...)
+	}
+	return append(out, '\n'), nil
+}
+
+func appendHeaders(out []byte, headers []inspect.Header) []byte {
+	for i, h := range headers {
+		if i > 0 {
+			out = append(out, ',')
+		}
+		out = fmt.Appendf(out, "%s=%s", headerText(h.Key), headerText(h.Value))
+	}
+	return out
+}
+
+// headerText is like [columnText], but also quotes text that would look like several headers.
+func headerText(b inspect.Text) string {
+	text := columnText(b)
+	if text == string(b) && strings.ContainsAny(text, `,="`) {
+		return strconv.Quote(text)
+	}
+	return text
+}
+
+// column formats a key or value as JSON if it was decoded. JSON has its own escapes, so it needs no quotes.
+func column(stored inspect.Text, d *schemas.Decoded) string {
+	if d == nil || d.Error != "" {
+		return columnText(stored)
+	}
+	return string(d.JSON)
+}
+
+func sizeText(b inspect.Text) string {
+	if b == nil {
+		return "null"
+	}
+	return numFmt.Count(int64(len(b)), "byte")
+}
+
+// columnText formats a key or value so that it fits one column: text as it is, text with control characters in quotes,
+// and binary data in hex.
+func columnText(b inspect.Text) string {
+	if b == nil {
+		return "null"
+	}
+	if !utf8.Valid(b) {
+		return "0x" + hex.EncodeToString(b)
+	}
+	if text := string(b); printable.Line(text) == text {
+		return text
+	}
+	quoted := strconv.Quote(string(b))
+	if strings.Contains(quoted, `\x`) {
+		return "0x" + hex.EncodeToString(b)
+	}
+	return quoted
+}
