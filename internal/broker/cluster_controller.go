@@ -64,6 +64,9 @@ func (c *clusterController) preview(ctx context.Context, dirs *disks, servesClie
 	if c.users, err = control.NewUsers(c.found.Image, c.base.opts.FirstUsers); err != nil {
 		return err
 	}
+	if login, ok := c.base.listeners.ControllerSCRAMLogin(); ok && !c.found.Alone {
+		c.users.WarnOfLogin(c.base.log, login)
+	}
 	if c.knowsFeatures() {
 		return control.CheckMetadataVersion(c.found.Image)
 	}
@@ -144,7 +147,10 @@ func (c *clusterController) findClusterID(ctx context.Context) error {
 // that the last run left on disk. The broker dialer is nil on a node without the broker role.
 func (c *clusterController) start(ctx context.Context, port *admin.Port, brokers *peer.Dialer,
 ) (lastSeen *metadata.Image, err error) {
-	b := c.base
+	b, formatted := c.base, metadata.NewImage()
+	if !c.knowsFeatures() {
+		formatted = c.found.Image
+	}
 	if err := c.open(); err != nil || ctx.Err() != nil {
 		return nil, cmp.Or(err, ctx.Err())
 	}
@@ -172,6 +178,7 @@ func (c *clusterController) start(ctx context.Context, port *admin.Port, brokers
 	}
 	c.dirs.FitBootstrap(node.Image())
 	control.WarnOfStoredMinISR(b.log, b.settings.Static(), node.Image())
+	control.WarnOfFormattedUsers(b.log, formatted, node.Image())
 	c.controller.ScheduleTasks()
 	return lastSeen, nil
 }
@@ -220,10 +227,12 @@ func (c *clusterController) followAccess(stored *metadata.Image) {
 	if c.found.Alone {
 		applyACLs(stored)
 	}
+	usersChecked := false
 	c.controller.Node().Subscribe(func(_ *metadata.Delta, image *metadata.Image) {
 		if image.MetadataVersion() > 0 {
 			c.users.Follow(image)
 			applyACLs(image)
+			usersChecked = usersChecked || control.WarnOfFirstUsers(c.base.log, c.base.opts.FirstUsers, image)
 		}
 	})
 }

@@ -95,6 +95,7 @@ func (r *singleRole) start(ctx context.Context) (err error) {
 	if err := r.listen(ctx); err != nil {
 		return err
 	}
+	control.WarnOfFirstUsers(r.log, r.opts.FirstUsers, r.quorum.Image())
 	if err := control.AddFirstUsers(ctx, r.quorum, r.opts.FirstUsers); err != nil {
 		return err
 	}

@@ -75,6 +75,7 @@ func checkPartitions(b *baseNode, dirs *disks, expected *metadata.Image) error {
 		return err
 	}
 	access.WarnOfUsers(b.log, b.settings.Node(), expected)
+	b.listeners.WarnOfUnusableUsers(expected)
 	return nil
 }
 

@@ -54,19 +54,27 @@ func hasHadBrokers(image *metadata.Image) bool {
 	return false
 }
 
+var scramDigests = map[int8]func() hash.Hash{controller.ScramSHA256: sha256.New, controller.ScramSHA512: sha512.New}
+
 func credentialsOf(passwords map[string]string) (list []controller.ScramUpsertion, err error) {
-	digests := map[int8]func() hash.Hash{controller.ScramSHA256: sha256.New, controller.ScramSHA512: sha512.New}
 	for user, password := range passwords {
-		for mechanism, digest := range digests {
-			c := controller.ScramUpsertion{User: user, Mechanism: mechanism, Iterations: controller.MinScramIterations,
-				Salt: sasl.Salt(rand.Text())}
-			if c.SaltedPassword, err = pbkdf2.Key(digest, password, c.Salt, int(c.Iterations), digest().Size()); err != nil {
+		for mechanism := range scramDigests {
+			c, err := newCredential(user, password, mechanism, sasl.Salt(rand.Text()), controller.MinScramIterations)
+			if err != nil {
 				return nil, fmt.Errorf("create SCRAM user %q: %w", user, err)
 			}
 			list = append(list, c)
 		}
 	}
 	return list, nil
+}
+
+func newCredential(user, password string, mechanism int8, salt []byte, iterations int32,
+) (controller.ScramUpsertion, error) {
+	digest := scramDigests[mechanism]
+	salted, err := pbkdf2.Key(digest, password, salt, int(iterations), digest().Size())
+	return controller.ScramUpsertion{User: user, Mechanism: mechanism, Iterations: iterations, Salt: salt,
+		SaltedPassword: salted}, err
 }
 
 // Users holds the SCRAM users of a node with the controller role. Controllers must authenticate to each other before

@@ -11,12 +11,15 @@ import (
 	"tidemark/internal/java/textfile"
 )
 
-const plainLoginModule = "org.apache.kafka.common.security.plain.PlainLoginModule"
+const (
+	plainLoginModule = "org.apache.kafka.common.security.plain.PlainLoginModule"
+	scramLoginModule = "org.apache.kafka.common.security.scram.ScramLoginModule"
+)
 
 // loginModules are the classes that come with Kafka and Java. Any other class may authenticate clients in its own way.
 var loginModules = []string{
 	plainLoginModule,
-	"org.apache.kafka.common.security.scram.ScramLoginModule",
+	scramLoginModule,
 	"org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule",
 	"com.sun.security.auth.module.Krb5LoginModule",
 }

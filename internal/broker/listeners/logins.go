@@ -38,6 +38,7 @@ func (s *Set) offer(listener, name string) (sasl.Offer, error) {
 	if err != nil {
 		return sasl.Offer{}, err
 	}
+	s.warnOfJAASUsers(listener, modules)
 	if name == "PLAIN" && len(plainPasswords(modules)) == 0 {
 		s.opts.Log.Warn("no client can authenticate with PLAIN: give PlainLoginModule an option user_NAME for each user",
 			"listener", listener)

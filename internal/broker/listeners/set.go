@@ -85,6 +85,7 @@ func (s *Set) LoadSecurity() error {
 	s.secured = s.opts.Config()
 	s.opts.WarnIfExposed(s.jaasFile())
 	s.warnOfUnusedClientAuth()
+	s.warnOfUnusedCredentials()
 	for _, l := range s.secured.Broker().Listeners {
 		if err := s.add(l); err != nil {
 			return fmt.Errorf("listener %s: %w", l.Name, err)

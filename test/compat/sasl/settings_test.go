@@ -111,6 +111,9 @@ func TestUsersAcrossRestarts(t *testing.T) {
 
 	n = start(t, options)
 	n.expectUsers(t, want)
+	if !strings.Contains(n.Log(), `users="[changed deleted]"`) {
+		t.Errorf("no warning about the initial users that have no effect:\n%s", n.Log())
+	}
 	if n.saltOf(t, "unknown") != salt {
 		t.Error("a restart changes the salt of an unknown user, which gives it away")
 	}

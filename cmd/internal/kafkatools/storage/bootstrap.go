@@ -16,6 +16,7 @@ import (
 type bootstrapMetadata struct {
 	release release
 	levels  map[string]int16 // from --feature
+	users   []scramUser
 	records []metadata.Record
 }
 
@@ -50,11 +51,12 @@ func (b *bootstrapMetadata) build(dynamicQuorum bool, credentials []string) erro
 		return terseError("SCRAM is only supported in metadata.version 3.5-IV2 or later.")
 	}
 	for _, text := range credentials {
-		credential, err := parseScram(text)
+		user, err := parseScram(text)
 		if err != nil {
 			return err
 		}
-		b.records = append(b.records, metadata.Record{Body: credential})
+		b.users = append(b.users, *user)
+		b.records = append(b.records, metadata.Record{Body: user.Record()})
 	}
 	return nil
 }

@@ -58,6 +58,9 @@ func format(env *cli.Env, n node, values argparse.Values) (err error) {
 		return err
 	}
 	empty, err := n.unformatted(f.cluster, values.Has("--ignore-formatted"))
+	if err == nil || n.hasFormattedMetadata() {
+		f.warnOfIgnoredUsers(env)
+	}
 	if err != nil {
 		return err
 	}
@@ -72,6 +75,11 @@ func format(env *cli.Env, n node, values argparse.Values) (err error) {
 		}
 	}
 	return nil
+}
+
+func (n node) hasFormattedMetadata() bool {
+	_, err := readMeta(n.MetadataLogDir, n.dirs)
+	return err == nil
 }
 
 // clusterIDError means that a directory is formatted with another cluster id.
@@ -89,7 +97,9 @@ func (n node) unformatted(cluster string, ignoreFormatted bool) (empty []string,
 		case err != nil:
 			return nil, err
 		case m.ClusterID != cluster:
-			return nil, clusterIDError{cli.Fail(classRuntime, "Invalid cluster.id in: %s. Expected %s, but read %s",
+			return nil, clusterIDError{cli.Fail(classRuntime, "Invalid cluster.id in: %s. Expected %s, but read %s\n"+
+				"tidemark: the directory already belongs to a cluster. To add a directory to this node, pass the stored id "+
+				"and --ignore-formatted. To discard the node's data, stop it and empty its log directories",
 				metaFile(dir), cluster, m.ClusterID)}
 		case m.NodeID != n.NodeID:
 			return nil, cli.Fail(classRuntime, "Stored node id %d doesn't match previous node id %d in %s. If you moved your "+

@@ -13,7 +13,6 @@ import (
 	"strings"
 
 	"tidemark/internal/cluster/metadata/controller"
-	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/sasl"
 )
 
@@ -30,8 +29,15 @@ var scramMechanisms = map[string]scramMechanism{
 
 var scramFields = []string{"name", "salt", "iterations", "password", "saltedpassword"}
 
+// scramUser is a value of --add-scram.
+type scramUser struct {
+	controller.ScramUpsertion
+	mechanismName   string
+	hasTwoPasswords bool // both password and saltedpassword
+}
+
 // parseScram parses a value of --add-scram. Unlike Kafka's errors, its errors replace possible secrets with [hidden].
-func parseScram(text string) (metadata.Body, error) {
+func parseScram(text string) (*scramUser, error) {
 	name, list, found := strings.Cut(strings.TrimSpace(text), "=")
 	mechanism, known := scramMechanisms[name]
 	switch {
@@ -52,7 +58,8 @@ func parseScram(text string) (metadata.Body, error) {
 	if err != nil {
 		return nil, err
 	}
-	return credential.Record(), nil
+	return &scramUser{ScramUpsertion: credential, mechanismName: name,
+		hasTwoPasswords: fields["password"] != "" && fields["saltedpassword"] != ""}, nil
 }
 
 func splitScramFields(list string) (map[string]string, error) {

@@ -15,6 +15,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/argparse"
+	"tidemark/internal/broker/listeners"
 	"tidemark/internal/cluster/metadata/controller"
 	"tidemark/internal/config"
 	"tidemark/internal/config/provider"
@@ -43,7 +44,7 @@ var parser = argparse.Parser{
 			configOption,
 			{Name: "--cluster-id", Letter: "-t", Required: true, Help: "The id of the cluster."},
 			{Name: "--add-scram", Letter: "-S", Repeated: true,
-				Help: "Add a user, as in SCRAM-SHA-256=[name=alice,password=secret]."},
+				Help: "Add a user to a new cluster, as in SCRAM-SHA-256=[name=alice,password=secret]."},
 			{Name: "--ignore-formatted", Letter: "-g", Flag: true, Help: "Skip directories that are already formatted."},
 			{Name: "--release-version", Letter: "-r", Help: "Start with the features of this Kafka release, such as 4.0."},
 			{Name: "--feature", Letter: "-f", Repeated: true, Help: "Start a feature at this level: feature=level."},
@@ -171,6 +172,7 @@ type node struct {
 	*config.Broker
 	dirs       []string // log.dirs and metadata.log.dir, sorted
 	advertised string   // advertised.listeners as given, because config.Broker omits controller listeners
+	mechanisms []string // the SASL mechanisms in use
 }
 
 // loadNode reads a server.properties file. Like serve, it fills in the keys that are obvious for a single node.
@@ -208,7 +210,8 @@ func newNode(props map[string]string) (node, error) {
 	c := parsed.Broker()
 	dirs = append(slices.Clone(c.LogDirs), c.MetadataLogDir)
 	slices.Sort(dirs)
-	return node{Broker: c, dirs: slices.Compact(dirs), advertised: props["advertised.listeners"]}, nil
+	return node{Broker: c, dirs: slices.Compact(dirs), advertised: props["advertised.listeners"],
+		mechanisms: listeners.Mechanisms(parsed)}, nil
 }
 
 func metaFile(dir string) string { return filepath.Join(dir, checkpoint.MetaPropertiesFile) }
