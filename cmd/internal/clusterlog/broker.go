@@ -31,6 +31,8 @@ type broker struct {
 	responseBytes atomic.Int64 // the limit of a fetch response
 	redirects     atomic.Bool  // the broker has told a fetch to read from a follower
 
+	searchPartitions atomic.Int64 // see limitSearches; 0 means no limit
+
 	mu       sync.Mutex
 	requests context.Context // see requestContext
 	failAll  context.CancelCauseFunc

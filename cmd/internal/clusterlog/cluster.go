@@ -38,6 +38,8 @@ type Cluster struct {
 	readers  atomic.Int64 // calls of Partition.Read in progress
 	checking atomic.Bool  // see checkAll
 
+	throttled atomic.Int64 // fetches that wait for the quota
+
 	mu         sync.Mutex
 	metadata   metadata
 	brokers    map[int32]*broker

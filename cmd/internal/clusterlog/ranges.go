@@ -3,9 +3,11 @@ package clusterlog
 import (
 	"bytes"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"tidemark/internal/base/await"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/offline/scan"
 )
@@ -17,15 +19,28 @@ func (s session) candidates(q scan.Query) (found protocol.FindRangesResult, err 
 		q.Keys = nil
 	}
 	err = s.retry(func(r route) (err error) {
+		if len(q.Keys) > 0 {
+			s.awaitThrottledFetches()
+		}
 		found, err = r.ranges.do(s, r.epoch, q)
 		return err
 	})
 	s.usage.IndexBytes.Add(found.IndexBytes)
+	s.usage.ScannedBytes.Add(found.ScannedBytes)
 	s.usage.Unindexed.Add(int64(found.WithoutKeyIndex))
 	s.usage.KeyIndex.CompareAndSwap(false, found.KeyIndexes > 0)
 	s.usage.TimeIndex.CompareAndSwap(false, found.TimeIndexes > 0)
 	s.usage.Summary.CompareAndSwap(false, found.Summaries > 0)
 	return found, err
+}
+
+// awaitThrottledFetches keeps scans from starving fetches. Both use one quota, but a broker serves a scan that exceeds
+// it, and returns no records to such a fetch.
+func (s session) awaitThrottledFetches() {
+	const interval = 50 * time.Millisecond
+	for running := true; running && s.cluster.throttled.Load() > 0; {
+		running = await.Sleep(s.ctx, interval)
+	}
 }
 
 // sameFilter reports whether two queries select the same timestamps and keys.
@@ -36,9 +51,31 @@ func sameFilter(a, b scan.Query) bool {
 // rangesWaitMs can be short, because the broker continues its downloads after a timeout.
 const rangesWaitMs = 5000
 
+// minSearchPartitions is the lowest limit for the partitions of a request.
+const minSearchPartitions = 16
+
+// limitSearches sets the number of partitions in the next request. A broker that scans gets to only a few of them, and
+// repeating all others in every request could cost more than the matches.
+func (b *broker) limitSearches(results []protocol.FindRangesResult) {
+	limit := 0
+	for i, r := range results {
+		if r.ScannedBytes > 0 {
+			limit = max(4*(i+1), minSearchPartitions)
+		}
+	}
+	b.searchPartitions.Store(int64(limit))
+}
+
 func (b *broker) findRanges(calls []*call[scan.Query, protocol.FindRangesResult]) error {
+	if limit := int(b.searchPartitions.Load()); 0 < limit && limit < len(calls) {
+		for _, c := range calls[limit:] {
+			c.err = errDeferred
+		}
+		calls = calls[:limit]
+	}
 	q := calls[0].query
-	request := &protocol.FindRangesRequest{TimeoutMs: rangesWaitMs, Earliest: q.Earliest, Latest: q.Latest, Keys: q.Keys}
+	request := &protocol.FindRangesRequest{TimeoutMs: rangesWaitMs, Earliest: q.Earliest, Latest: q.Latest, Keys: q.Keys,
+		Scan: true}
 	for _, c := range calls {
 		request.Partitions = append(request.Partitions, protocol.FindRangesPartition{Topic: c.name.Topic,
 			TopicID: c.info.TopicID, Partition: c.name.Partition, CurrentLeaderEpoch: c.leaderEpoch,
@@ -52,6 +89,7 @@ func (b *broker) findRanges(calls []*call[scan.Query, protocol.FindRangesResult]
 	case len(response.Partitions) != len(calls):
 		return errNotInResponse
 	}
+	b.limitSearches(response.Partitions)
 	var unserved error = kerr.RequestTimedOut
 	for i, c := range calls {
 		if response.Partitions[i].NextOffset > c.query.From {

@@ -47,6 +47,7 @@ const (
 // retry calls attempt with the current leader until it succeeds, fails permanently or times out.
 func (s session) retry(attempt func(route) error) error {
 	var since time.Time
+	throttled := false
 	for failures := 0; ; {
 		if failed := s.failure.Load(); failed != nil {
 			return *failed
@@ -66,6 +67,11 @@ func (s session) retry(attempt func(route) error) error {
 			return errForbidden
 		case err == nil || s.ctx.Err() != nil || !retriable(err):
 			return err
+		}
+		if errors.Is(err, errThrottled) && !throttled {
+			throttled = true
+			s.cluster.throttled.Add(1)
+			defer s.cluster.throttled.Add(-1)
 		}
 		if failures++; failures == 1 {
 			since = time.Now()

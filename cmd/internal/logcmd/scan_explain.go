@@ -27,6 +27,7 @@ type scanExplanation struct {
 	LogBytes   int64              `json:"logBytes"`
 	IndexBytes int64              `json:"indexBytes"`
 	Unindexed  int64              `json:"unindexedSegments"`
+	Scanned    int64              `json:"brokerScannedBytes,omitempty"`
 	Requests   int64              `json:"requests,omitempty"`
 	Fallback   bool               `json:"fallback,omitempty"`
 	Store      *inspect.StoreCost `json:"store,omitempty"`
@@ -35,7 +36,7 @@ type scanExplanation struct {
 func explainScan(t target.Target, u *scan.Usage, store *inspect.StoreCost) scanExplanation {
 	e := scanExplanation{Type: "explain", Topic: t.Topic, Partition: t.Partition, Source: "directory",
 		Indexes: []string{}, LogBytes: u.LogBytes.Load(), IndexBytes: u.IndexBytes.Load(), Unindexed: u.Unindexed.Load(),
-		Requests: u.Requests.Load(), Fallback: u.Fallback.Load(), Store: store}
+		Scanned: u.ScannedBytes.Load(), Requests: u.Requests.Load(), Fallback: u.Fallback.Load(), Store: store}
 	if t.Source != nil {
 		e.Source = "cluster"
 	} else if t.OnlyInBucket() {
@@ -65,6 +66,7 @@ func (o *options) printExplanations(all []scanExplanation, asJSON bool) {
 			e.bytesText())
 		printStoreCost(o.env.Stderr, e.Store)
 		total.LogBytes, total.IndexBytes = total.LogBytes+e.LogBytes, total.IndexBytes+e.IndexBytes
+		total.Scanned += e.Scanned
 	}
 	if len(all) > 1 && !asJSON {
 		fmt.Fprintf(o.env.Stderr, "explain: total: %s\n", total.bytesText())
@@ -87,6 +89,9 @@ func (e scanExplanation) bytesText() string {
 		human.FormatBytes(e.IndexBytes))
 	if e.Requests > 0 {
 		text += " in " + numFmt.Count(e.Requests, "request")
+	}
+	if e.Scanned > 0 {
+		text += "; the cluster scanned " + human.FormatBytes(e.Scanned)
 	}
 	return text
 }

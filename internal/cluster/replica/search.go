@@ -6,21 +6,26 @@ import (
 
 	"tidemark/internal/base/await"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logsearch"
 )
 
 // RangeQuery is a consumer's request for the offset ranges that may match a search.
 type RangeQuery struct {
 	commitlog.CandidateQuery
 	LeaderEpoch int32 // the caller's leader epoch; NoEpoch skips the check
+	// Scan, if set, narrows the ranges of a segment without a key index. MaxSegments must then be 1.
+	Scan *logsearch.KeyScan
 }
 
 // RangeResult is the response to a RangeQuery. Its ranges are below the high watermark.
 type RangeResult struct {
 	commitlog.Candidates
 	LogStartOffset, HighWatermark int64
+
+	scannedBytes int64
 }
 
-// FindRanges searches the indexes of the local log.
+// FindRanges searches the local log.
 //
 // Errors: those of Read. After commitlog.ErrRemote, the log start offset and the high watermark in the result are
 // valid, and the caller continues with [Partition.FindRangesRemote].
@@ -30,7 +35,7 @@ func (p *Partition) FindRanges(q RangeQuery) (found RangeResult, err error) {
 		found, hw = RangeResult{}, p.hw.Load()
 		return p.logToSearch(q)
 	}, func(log *commitlog.Log) (err error) {
-		found, err = findRanges(log, log.Candidates, q.CandidateQuery, hw)
+		found, err = p.findRanges(log, log, q, hw)
 		return err
 	})
 	return found, err
@@ -50,13 +55,13 @@ func (p *Partition) FindRangesRemote(ctx context.Context, q RangeQuery) (found R
 		hw = p.hw.Load()
 		return p.logToSearch(q)
 	}, func(log *commitlog.Log, tiers commitlog.TieredLog) (err error) {
-		found, err = findRanges(log, tiers.Candidates, q.CandidateQuery, hw)
+		found, err = p.findRanges(log, tiers, q, hw)
 		return err
 	})
 	if err != nil {
 		return RangeResult{}, err
 	}
-	p.readers.countRead(int(found.Stats.BytesRead))
+	p.readers.countRead(int(found.Stats.BytesRead + found.scannedBytes))
 	return found, nil
 }
 
@@ -68,12 +73,27 @@ func (p *Partition) logToSearch(q RangeQuery) (*commitlog.Log, error) {
 	return p.logFor(Consumer, q.LeaderEpoch, false)
 }
 
-func findRanges(log *commitlog.Log, search func(commitlog.CandidateQuery) (commitlog.Candidates, error),
-	q commitlog.CandidateQuery, hw int64) (found RangeResult, err error) {
+// searchable is a log with or without its remote segments.
+type searchable interface {
+	Candidates(commitlog.CandidateQuery) (commitlog.Candidates, error)
+	Read(int64, commitlog.ReadOptions) (commitlog.Slice, error)
+}
+
+func (p *Partition) findRanges(log *commitlog.Log, in searchable, q RangeQuery, hw int64) (found RangeResult,
+	err error) {
 	end := min(q.To, hw)
 	found.Next, found.HighWatermark = q.From, hw
 	if q.To = end; q.From < end && q.From >= log.StartOffset() {
-		found.Candidates, err = search(withoutUncommittedKeys(log, q, hw))
+		found.Candidates, err = in.Candidates(withoutUncommittedKeys(log, q.CandidateQuery, hw))
+	}
+	switch {
+	case len(found.Ranges) == 0:
+	case q.Scan != nil && found.Stats.KeyIndexes == 0:
+		before := q.Scan.Bytes
+		found.Candidates, err = q.Scan.Narrow(p.pooledReads(in), q.Filter, found.Candidates)
+		found.scannedBytes = q.Scan.Bytes - before
+	case len(q.Keys) == 0 && !q.Timed() && isGap(in, found.Ranges[0]):
+		found.Ranges = found.Ranges[1:]
 	}
 	// This check comes after the search, which silently skips the offsets that retention deletes meanwhile.
 	if found.LogStartOffset = log.StartOffset(); q.From < found.LogStartOffset {
@@ -91,6 +111,25 @@ func findRanges(log *commitlog.Log, search func(commitlog.CandidateQuery) (commi
 	}
 	found.Done = found.Next >= end
 	return found, nil
+}
+
+// pooledReads gives a scan the disk limits and the read-ahead of a fetch.
+func (p *Partition) pooledReads(log searchable) logsearch.ReadFunc {
+	return func(offset int64, o commitlog.ReadOptions) (commitlog.Slice, error) {
+		o.Pool, o.Streams, o.ReadAheadBytes = p.pool, p.streams, new(ReadRequest).readAheadBytes()
+		return log.Read(offset, o)
+	}
+}
+
+// isGap reports whether a range begins after the last batch of its segment. A client cannot tell that from an empty
+// fetch response.
+func isGap(log searchable, r commitlog.Stretch) bool {
+	if r.From == r.Segment {
+		return false
+	}
+	slice, err := log.Read(r.From, commitlog.ReadOptions{MaxBytes: 1, UpTo: math.MaxInt64, SizeOnly: true})
+	defer slice.Release()
+	return err == nil && (slice.SegmentBase < 0 || slice.SegmentBase >= r.To)
 }
 
 // withoutUncommittedKeys keeps a query from using the key index of a segment that continues past the high watermark.

@@ -49,6 +49,8 @@ type FindRangesRequest struct {
 	// Keys is empty if any key matches. It cannot select records without a key.
 	Keys       [][]byte
 	Partitions []FindRangesPartition
+	// Scan asks the broker to look for the keys in segments without a key index too. Tidemark 0.4.0 ignores it.
+	Scan bool
 }
 
 // FindRangesPartition is a partition to search.
@@ -90,9 +92,12 @@ type FindRangesResult struct {
 	// Segments counts the segments that were considered. The others count those that were searched with each kind of
 	// index, and those that may have one of the keys but have no usable key index.
 	Segments, KeyIndexes, Summaries, TimeIndexes, WithoutKeyIndex int32
-	// IndexBytes is how much the broker read to find the ranges.
-	IndexBytes int64
+	// IndexBytes and ScannedBytes are how much the broker read of indexes and of batches to find the ranges.
+	IndexBytes, ScannedBytes int64
 }
+
+// The tagged fields of the request and of a result.
+const tagScan, tagScannedBytes = 0, 0
 
 // Key returns [KeyFindRanges].
 func (*FindRangesRequest) Key() int16 { return KeyFindRanges }
@@ -134,6 +139,9 @@ func (q *FindRangesRequest) AppendTo(dst []byte) []byte {
 		dst = wire.AppendInt32(wire.AppendInt32(dst, p.Partition), p.CurrentLeaderEpoch)
 		dst = wire.AppendTags(wire.AppendInt64(wire.AppendInt64(dst, p.FromOffset), p.ToOffset))
 	}
+	if q.Scan {
+		return wire.AppendTags(dst, wire.Tag{Tag: tagScan, Data: []byte{1}})
+	}
 	return wire.AppendTags(dst)
 }
 
@@ -156,7 +164,12 @@ func (q *FindRangesRequest) ReadFrom(body []byte) error {
 			Partition: r.Int32(), CurrentLeaderEpoch: r.Int32(), FromOffset: r.Int64(), ToOffset: r.Int64()})
 		r.tags(nil)
 	}
-	r.tags(nil)
+	r.tags(func(tag uint32, v *reader) bool {
+		if tag == tagScan {
+			q.Scan = v.Bool()
+		}
+		return tag == tagScan
+	})
 	return r.malformed(KeyFindRanges, q.Version)
 }
 
@@ -206,6 +219,9 @@ func (p *FindRangesResult) appendTo(dst []byte) []byte {
 		dst = wire.AppendInt64(wire.AppendInt64(dst, r.From), r.To)
 		dst = wire.AppendTags(wire.AppendInt64(dst, r.SizeBytes))
 	}
+	if p.ScannedBytes != 0 {
+		return wire.AppendTags(dst, wire.Tag{Tag: tagScannedBytes, Data: wire.AppendInt64(nil, p.ScannedBytes)})
+	}
 	return wire.AppendTags(dst)
 }
 
@@ -228,6 +244,11 @@ func readFindRangesResult(r *reader) FindRangesResult {
 		p.Ranges = append(p.Ranges, OffsetRange{From: r.Int64(), To: r.Int64(), SizeBytes: r.Int64()})
 		r.tags(nil)
 	}
-	r.tags(nil)
+	r.tags(func(tag uint32, v *reader) bool {
+		if tag == tagScannedBytes {
+			p.ScannedBytes = v.Int64()
+		}
+		return tag == tagScannedBytes
+	})
 	return p
 }

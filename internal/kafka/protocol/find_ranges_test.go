@@ -3,6 +3,7 @@ package protocol
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -17,7 +18,7 @@ var (
 	someSearch = FindRangesRequest{TimeoutMs: 1, Earliest: 2, Latest: 3, Keys: [][]byte{[]byte("k"), {}},
 		Partitions: []FindRangesPartition{{"t", kafka.UUID{15: 4}, 5, 6, 7, 8}}}
 	someRanges = FindRangesResponse{ThrottleMs: 1,
-		Partitions: []FindRangesResult{{2, 3, 4, 5, []OffsetRange{{12, 13, 14}}, 6, 7, 8, 9, 10, 11}}}
+		Partitions: []FindRangesResult{{2, 3, 4, 5, []OffsetRange{{12, 13, 14}}, 6, 7, 8, 9, 10, 11, 0}}}
 )
 
 // Tools and brokers of different releases talk to each other, so the bytes must stay.
@@ -31,6 +32,9 @@ func TestFindRangesEncodingIsStable(t *testing.T) {
 		{&someRanges, new(FindRangesResponse), "00000001 02 0002 0000000000000003 0000000000000004 0000000000000005 " +
 			"00000006 00000007 00000008 00000009 0000000a 000000000000000b " +
 			"02 000000000000000c 000000000000000d 000000000000000e 00 00 00"},
+		{&FindRangesRequest{Scan: true}, new(FindRangesRequest), strings.Repeat("00", 20) + "01 01 01 00 01 01"},
+		{&FindRangesResponse{Partitions: []FindRangesResult{{ScannedBytes: 15}}}, new(FindRangesResponse),
+			"00000000 02" + strings.Repeat("00", 54) + "01 01 00 08 000000000000000f 00"},
 	} {
 		body := tt.sent.AppendTo(nil)
 		if got := fmt.Sprintf("%x", body); got != without(tt.hex) {

@@ -17,6 +17,7 @@ type Usage struct {
 	// brokers read the indexes.
 	LogBytes, IndexBytes atomic.Int64
 	Requests             atomic.Int64 // sent to a cluster
+	ScannedBytes         atomic.Int64 // of batches that the brokers searched for a key
 
 	KeyIndex, TimeIndex, Summary atomic.Bool
 	// Unindexed counts the segments that a search by key had to read without a key index.
@@ -78,6 +79,7 @@ func (f countingFile) ReadAt(p []byte, pos int64) (int, error) {
 func (u *Usage) Add(other *Usage) {
 	u.LogBytes.Add(other.LogBytes.Load())
 	u.IndexBytes.Add(other.IndexBytes.Load())
+	u.ScannedBytes.Add(other.ScannedBytes.Load())
 	u.Requests.Add(other.Requests.Load())
 	u.Unindexed.Add(other.Unindexed.Load())
 	u.KeyIndex.CompareAndSwap(false, other.KeyIndex.Load())

@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/security/auth"
 	"tidemark/internal/security/quota"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logsearch"
 )
 
 // FindRanges (Tidemark only) returns the offset ranges that may match a search.
@@ -28,20 +29,26 @@ const (
 	searchSegments   = 4096
 	searchRanges     = 16384
 	searchIndexBytes = 8 << 20
+	// These two also end a step that scans. The time limit is for slow disks.
+	searchScanWork = 32 << 20
+	searchScanTime = time.Second
 )
 
 const (
 	rangesPerStep = 4096
-	// remoteSteps limits the remote segments of one partition, so that the client sees progress.
-	remoteSteps = 16
+	// These limit the steps of one partition, so that the client sees progress.
+	localScanSteps, remoteSteps = 64, 16
+	// remoteScanWork limits a step that occupies one of the broker's remote readers.
+	remoteScanWork = 4 << 20
 )
 
 // rangeSearch is the state of one FindRanges request.
 type rangeSearch struct {
 	partitions []partitionSearch
-	maxBytes   int64
+	burst      int64 // the bytes that the client's quota admits at once
+	expired    func() bool
 
-	segments, ranges, indexBytes atomic.Int64 // totals of all steps
+	segments, ranges, indexBytes, scannedBytes, scanWork atomic.Int64 // totals of all steps
 }
 
 type partitionSearch struct {
@@ -53,8 +60,9 @@ type partitionSearch struct {
 }
 
 func (a *API) findRanges(c *call, request *protocol.FindRangesRequest) {
+	deadline := a.Clock().Add(searchScanTime)
 	s := &rangeSearch{partitions: make([]partitionSearch, len(request.Partitions)),
-		maxBytes: min(searchIndexBytes, max(int64(c.burst()), 1))}
+		burst: max(int64(c.burst()), 1), expired: func() bool { return a.Clock().After(deadline) }}
 	q := commitlog.CandidateQuery{MaxRanges: rangesPerStep}
 	q.Earliest, q.Latest = request.Earliest, request.Latest
 	for _, key := range request.Keys {
@@ -65,6 +73,10 @@ func (a *API) findRanges(c *call, request *protocol.FindRangesRequest) {
 		p := &s.partitions[i]
 		q.From, q.To = in.FromOffset, in.ToOffset
 		p.query = replica.RangeQuery{CandidateQuery: q, LeaderEpoch: in.CurrentLeaderEpoch}
+		if request.Scan && len(q.Keys) > 0 {
+			p.query.MaxSegments = 1
+			p.query.Scan = &logsearch.KeyScan{Memory: a.Memory, Reserve: c.request.Reserve, Expired: s.expired}
+		}
 		if p.partition, p.err = a.searchedPartition(c, in); p.err == nil {
 			s.searchLocal(p)
 		}
@@ -96,20 +108,55 @@ func (a *API) searchedPartition(c *call, in protocol.FindRangesPartition) (*repl
 	return p, err
 }
 
-func (s *rangeSearch) exhausted() bool {
-	return s.segments.Load() >= searchSegments || s.ranges.Load() >= searchRanges || s.indexBytes.Load() >= s.maxBytes
+func (s *rangeSearch) bytesRead() int64 { return s.indexBytes.Load() + s.scannedBytes.Load() }
+
+func (s *rangeSearch) workLeft() int64 {
+	return min(searchScanWork-s.scanWork.Load(), s.burst-s.bytesRead())
 }
 
+func (s *rangeSearch) exhausted() bool {
+	return s.segments.Load() >= searchSegments || s.ranges.Load() >= searchRanges ||
+		s.indexBytes.Load() >= searchIndexBytes || s.workLeft() <= 0 || s.scanWork.Load() > 0 && s.expired()
+}
+
+// searchLocal takes one step for all segments, or one for each if it may scan them.
 func (s *rangeSearch) searchLocal(p *partitionSearch) {
 	if s.exhausted() {
 		p.query.To = p.query.From // only checks the leader and returns its offsets
 	}
-	found, err := p.partition.FindRanges(p.query)
-	if p.remote = errors.Is(err, commitlog.ErrRemote); p.remote {
-		found.Candidates, err = commitlog.Candidates{Next: p.query.From}, nil
+	for step := range localScanSteps {
+		found, err := s.step(p, searchScanWork, p.partition.FindRanges)
+		if p.remote = errors.Is(err, commitlog.ErrRemote); p.remote {
+			found.Candidates, err = commitlog.Candidates{Next: p.query.From}, nil
+		}
+		if err != nil {
+			if step == 0 {
+				p.err = err
+			}
+			return
+		}
+		if s.add(p, found); found.Done || p.remote || p.query.Scan == nil || s.exhausted() {
+			return
+		}
 	}
-	p.err = err
-	s.add(p, found)
+}
+
+// step calls find with a limit for its scan. It counts what was scanned even if find fails.
+func (s *rangeSearch) step(p *partitionSearch, maxWork int64,
+	find func(replica.RangeQuery) (replica.RangeResult, error)) (replica.RangeResult, error) {
+	scan := p.query.Scan
+	if scan == nil {
+		return find(p.query)
+	}
+	scan.Bytes, scan.Work, scan.MaxWork = 0, 0, min(maxWork, s.workLeft())
+	if p.remote {
+		scan.Reserve = nil // the number of remote readers limits their memory
+	}
+	found, err := find(p.query)
+	p.result.ScannedBytes += scan.Bytes
+	s.scannedBytes.Add(scan.Bytes)
+	s.scanWork.Add(scan.Work)
+	return found, err
 }
 
 // searchAllRemote searches a few partitions at a time, so that it does not fill the broker's remote read queue.
@@ -117,11 +164,13 @@ func (s *rangeSearch) searchAllRemote(ctx context.Context, settings replica.Tier
 	ctx, cancel := context.WithTimeout(ctx, settings.LookupTimeout)
 	defer cancel()
 	var group errgroup.Group
-	group.SetLimit(max(settings.Readers, 1))
+	readers := max(settings.Readers, 1)
+	group.SetLimit(readers)
+	stepWork := min(remoteScanWork, s.workLeft()/int64(readers))
 	for i := range s.partitions {
 		if p := &s.partitions[i]; p.remote {
 			group.Go(func() error {
-				s.searchRemote(ctx, p)
+				s.searchRemote(ctx, p, stepWork)
 				return nil
 			})
 		}
@@ -129,12 +178,14 @@ func (s *rangeSearch) searchAllRemote(ctx context.Context, settings replica.Tier
 	_ = group.Wait()
 }
 
-// searchRemote takes one step for each segment. Consumers can use the reader slot in between, and a failure or a
+// searchRemote searches at most one segment in a step. Consumers can use the reader slot in between, and a failure or a
 // timeout keeps the results so far. A lasting failure then comes first in the client's next request.
-func (s *rangeSearch) searchRemote(ctx context.Context, p *partitionSearch) {
+func (s *rangeSearch) searchRemote(ctx context.Context, p *partitionSearch, stepWork int64) {
 	p.query.MaxSegments = 1
 	for step := 0; step < remoteSteps && !s.exhausted() && ctx.Err() == nil; step++ {
-		found, err := p.partition.FindRangesRemote(ctx, p.query)
+		found, err := s.step(p, stepWork, func(q replica.RangeQuery) (replica.RangeResult, error) {
+			return p.partition.FindRangesRemote(ctx, q)
+		})
 		if err != nil {
 			if step == 0 {
 				p.err = err
@@ -166,7 +217,7 @@ func (s *rangeSearch) add(p *partitionSearch, found replica.RangeResult) {
 	s.indexBytes.Add(stats.BytesRead)
 }
 
-// replyRanges charges the fetch quota with the response and with the index bytes that were read for it.
+// replyRanges charges the fetch quota with the response and with the bytes that were read for it.
 func (a *API) replyRanges(c *call, s *rangeSearch) {
 	response := &protocol.FindRangesResponse{Version: c.version()}
 	for _, p := range s.partitions {
@@ -177,7 +228,7 @@ func (a *API) replyRanges(c *call, s *rangeSearch) {
 		response.Partitions = append(response.Partitions, p.result)
 	}
 	if m := c.meter; m != nil {
-		m.impose(quota.Fetch, m.limiter(quota.Fetch).ChargeSent(s.indexBytes.Load()+int64(len(response.AppendTo(nil)))))
+		m.impose(quota.Fetch, m.limiter(quota.Fetch).ChargeSent(s.bytesRead()+int64(len(response.AppendTo(nil)))))
 	}
 	c.reply(c.encode(response))
 }

@@ -1,0 +1,35 @@
+package logsearch
+
+const sampleBytes = 256 << 10
+
+// sampler keeps a scan from reading data that the client has to fetch anyway. A sample is dense if the scan has kept at
+// least half of its bytes. From the second dense sample in a row, the scan keeps as many further offsets unread as that
+// run already has. The number of samples for a common key is therefore logarithmic, and a run of matches at most
+// doubles in length.
+type sampler struct {
+	resumeAt int64 // the offsets below it are kept unread
+
+	offsets, bytes, kept int64   // of the current sample
+	runOffsets           int64   // of the current run, including the unread ones
+	bytesPerOffset       float64 // in the last sample
+}
+
+// add records a scanned batch with the offsets [from, to).
+func (s *sampler) add(from, to, bytes, kept int64) {
+	s.offsets, s.bytes, s.kept = s.offsets+to-from, s.bytes+bytes, s.kept+kept
+	if s.bytes < sampleBytes {
+		return
+	}
+	switch run := s.runOffsets + s.offsets; {
+	case 2*s.kept < s.bytes:
+		*s = sampler{}
+	case s.runOffsets == 0:
+		*s = sampler{runOffsets: run}
+	default:
+		*s = sampler{resumeAt: to + run, runOffsets: 2 * run, bytesPerOffset: float64(s.bytes) / float64(s.offsets)}
+	}
+}
+
+func (s *sampler) estimateBytes(offsets int64) int64 {
+	return int64(s.bytesPerOffset*float64(offsets)) + 1
+}
