@@ -20,7 +20,7 @@ type avroType struct {
 // avroNames holds the named types by their full names.
 type avroNames map[string]*avroType
 
-func compileAvro(texts []string) (_ decoder, err error) {
+func compileAvro(texts []string) (_ codec, err error) {
 	var t *avroType
 	names := avroNames{}
 	for _, text := range texts {
@@ -32,7 +32,7 @@ func compileAvro(texts []string) (_ decoder, err error) {
 			return nil, err
 		}
 	}
-	return t.decode, nil
+	return t, nil
 }
 
 func (n avroNames) parse(tree any, space string) (*avroType, error) {

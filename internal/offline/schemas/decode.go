@@ -1,14 +1,12 @@
 package schemas
 
 import (
-	"bytes"
+	"cmp"
 	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
-	"unicode/utf8"
 )
 
 // Serializers can identify the schema in these headers instead of in a prefix of the data.
@@ -32,8 +30,15 @@ type Decoded struct {
 	Warning  string          `json:"warning,omitempty"` // why a part of JSON is not decoded
 }
 
-// A decoder writes the data that follows the schema's id as JSON.
-type decoder func(out *output, data []byte)
+// A codec is a compiled schema.
+type codec interface {
+	// decode writes the data that follows the schema's id as JSON.
+	decode(out *output, data []byte)
+	// encode adds at least those encodings to e that decode turns into the key.
+	encode(e *encoder, key jsonKey)
+	// onlyField returns the name of the field if the schema describes a record with exactly one, or else "".
+	onlyField() string
+}
 
 // Decode decodes a key or value of a topic. header is the value of the record's [KeyHeader] or [ValueHeader], or nil.
 // The result is nil if the data is null or is not in the wire format.
@@ -54,7 +59,7 @@ func (r *Registry) Decode(topic string, header, data []byte) *Decoded {
 		return d
 	}
 	out := newOutput(len(payload))
-	if s.decoder(out, payload); out.err != nil {
+	if s.codec.decode(out, payload); out.err != nil {
 		d.Error = fmt.Sprintf("the data does not match schema %d: %v", s.ID, out.err)
 		return d
 	}
@@ -79,14 +84,20 @@ func (r *Registry) schemaOf(topic string, data []byte, fromHeader bool) (s *sche
 	switch {
 	case len(data) >= sizeID && data[0] == magicID:
 		id := int32(binary.BigEndian.Uint32(data[1:]))
+		if id > 0 && r.byID[id] == nil {
+			err = r.fetchByID(id)
+		}
 		// Small numbers from a LongSerializer look like id 0.
 		if s, payload = choose(r.byID[id], topic), data[sizeID:]; s == nil && id > 0 {
-			return &schema{ID: id}, nil, fmt.Errorf("no schema has the id %d", id)
+			return &schema{ID: id}, nil, cmp.Or(err, fmt.Errorf("no schema has the id %d", id))
 		}
 	case len(data) >= sizeGUID && data[0] == magicGUID:
 		guid := hex.EncodeToString(data[1:sizeGUID])
+		if r.byGUID[guid] == nil {
+			err = r.fetchByGUID(guid)
+		}
 		if s, payload = choose(r.byGUID[guid], topic), data[sizeGUID:]; s == nil && fromHeader {
-			return &schema{}, nil, fmt.Errorf("no schema has the GUID %s", guid)
+			return &schema{}, nil, cmp.Or(err, fmt.Errorf("no schema has the GUID %s", guid))
 		}
 	}
 	if s == nil {
@@ -96,13 +107,4 @@ func (r *Registry) schemaOf(topic string, data []byte, fromHeader bool) (s *sche
 		return s, nil, fmt.Errorf("schema %d cannot be used: %w", s.ID, err)
 	}
 	return s, payload, nil
-}
-
-// decodeJSON compacts the data without validating it against the schema.
-func decodeJSON(out *output, data []byte) {
-	var line bytes.Buffer
-	if json.Compact(&line, data) != nil || !utf8.Valid(data) {
-		out.fail(errors.New("it is not JSON"))
-	}
-	out.json = line.Bytes()
 }

@@ -58,7 +58,7 @@ type protoSchema struct {
 	file   *protoType // holds the top-level messages of the last file
 }
 
-func compileProtobuf(texts []string) (decoder, error) {
+func compileProtobuf(texts []string) (codec, error) {
 	s := &protoSchema{types: map[string]*protoType{}}
 	for _, text := range append(strings.Split(builtinProtos, "\n\n"), texts...) {
 		if err := s.addFile(text); err != nil {
@@ -71,7 +71,7 @@ func compileProtobuf(texts []string) (decoder, error) {
 			extended.fields[f.number] = f
 		}
 	}
-	return s.decode, nil
+	return s, nil
 }
 
 func (s *protoSchema) addFile(text string) error {

@@ -1,5 +1,6 @@
 // Package schemas turns keys and values in Confluent's wire format into JSON. It learns the Avro, Protobuf and JSON
-// schemas from the records of a schema registry's topic, so it needs no running registry.
+// schemas from the records of a schema registry's topic, or from its REST API. It also encodes keys, so that a search
+// can look them up in a key index.
 //
 // The decoders are our own, because a tool for corrupt data must show what it can. Protobuf schemas are parsed by
 // protocompile, but not compiled, because its compiler rejects a schema whose imports are missing. The libraries'
@@ -24,6 +25,8 @@ type Registry struct {
 	byID      map[int32][]*schema  // several subjects can share an id, and each context counts its own ids
 	byGUID    map[string][]*schema // in hex, without dashes
 	byVersion map[version]*schema
+	listed    []*schema // all but those that were requested one by one
+	remote    *remote   // nil if the schemas come from a topic
 }
 
 type version struct {
@@ -33,7 +36,7 @@ type version struct {
 
 const latest = -1
 
-// schema is the value of a record of type SCHEMA.
+// schema is the value of a record of type SCHEMA, or a response of the REST API.
 type schema struct {
 	ID, Version                 int32
 	Subject, SchemaType, Schema string
@@ -43,7 +46,7 @@ type schema struct {
 	RuleSet                     *ruleSet
 
 	context string
-	decoder decoder
+	codec   codec
 	err     error // compilation error
 }
 
@@ -61,10 +64,16 @@ func (r *Registry) Apply(key, value []byte) bool {
 	if json.Unmarshal(key, &k) != nil || k.KeyType != "SCHEMA" || json.Unmarshal(value, s) != nil || s.Schema == "" {
 		return false
 	}
-	s.SchemaType = cmp.Or(s.SchemaType, "AVRO")
-	s.context, s.Subject = splitSubject(s.Subject, "")
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.add(s)
+	r.listed = append(r.listed, s)
+	return true
+}
+
+func (r *Registry) add(s *schema) {
+	s.SchemaType = cmp.Or(s.SchemaType, "AVRO")
+	s.context, s.Subject = splitSubject(s.Subject, "")
 	if r.byID == nil {
 		r.byID, r.byGUID, r.byVersion = map[int32][]*schema{}, map[string][]*schema{}, map[version]*schema{}
 	}
@@ -77,7 +86,6 @@ func (r *Registry) Apply(key, value []byte) bool {
 	if r.byVersion[last] == nil || r.byVersion[last].Version <= s.Version {
 		r.byVersion[last] = s
 	}
-	return true
 }
 
 // splitSubject splits ":.context:subject". A plain subject belongs to the current context.
@@ -126,6 +134,11 @@ func (r *Registry) sources(texts []string, s *schema, seen map[*schema]bool) (_ 
 	r.link(s)
 	for _, ref := range s.References {
 		if ref.target == nil {
+			if ref.target, err = r.fetchReference(ref); err != nil {
+				return nil, err
+			}
+		}
+		if ref.target == nil {
 			return nil, fmt.Errorf("it refers to version %d of the subject %q, which is missing", ref.Version, ref.Subject)
 		}
 		if texts, err = r.sources(texts, ref.target, seen); err != nil {
@@ -136,11 +149,11 @@ func (r *Registry) sources(texts []string, s *schema, seen map[*schema]bool) (_ 
 }
 
 func (r *Registry) compile(s *schema) error {
-	if s.decoder != nil || s.err != nil {
+	if s.codec != nil || s.err != nil {
 		return s.err
 	}
 	if s.SchemaType == "JSON" {
-		s.decoder = decodeJSON
+		s.codec = compileJSON(s.Schema)
 		return nil
 	}
 	texts, err := r.sources(nil, s, map[*schema]bool{})
@@ -149,9 +162,9 @@ func (r *Registry) compile(s *schema) error {
 	}
 	switch s.SchemaType {
 	case "AVRO":
-		s.decoder, s.err = compileAvro(texts)
+		s.codec, s.err = compileAvro(texts)
 	case "PROTOBUF":
-		s.decoder, s.err = compileProtobuf(texts)
+		s.codec, s.err = compileProtobuf(texts)
 	default:
 		s.err = fmt.Errorf("the schema type %q is not supported", s.SchemaType)
 	}

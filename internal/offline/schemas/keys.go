@@ -1,0 +1,166 @@
+package schemas
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+// maxStoredKeys leaves room for a key's forms without a schema in a request to a broker.
+const maxStoredKeys = 48
+
+// KeyLookup says how to find a key in a topic.
+type KeyLookup struct {
+	// JSON lists the decoded keys that match.
+	JSON []string
+	// Stored lists the bytes that serializers write for them.
+	Stored [][]byte
+	// Subject is set if Stored covers only the schemas of this subject.
+	Subject string
+	// Err says why Stored cannot be listed. The search must then decode every key.
+	Err error
+}
+
+// LookUpKey interprets text as JSON, as the content of a string, and as the value of the only field of a topic's key
+// schema.
+//
+// It encodes these with all schemas, because a record can name any of them, for example after it was copied from
+// another topic. If that fails, it uses only those of the topic's key subject.
+func (r *Registry) LookUpKey(topic, text string) (k KeyLookup) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	subject, values := topic+"-key", jsonSpellings(text)
+	k.JSON, k.Err = slices.Clone(values), r.fetchAll()
+	var own []*schema
+	for _, s := range r.listed {
+		if s.Subject != subject {
+			continue
+		}
+		if own = append(own, s); r.compile(s) != nil {
+			k.Err = fmt.Errorf("schema %d cannot be used", s.ID)
+		} else if name := s.codec.onlyField(); name != "" {
+			for _, value := range values {
+				k.JSON = append(k.JSON, "{"+quote(name)+":"+value+"}")
+			}
+		}
+	}
+	slices.Sort(k.JSON)
+	if k.JSON = slices.Compact(k.JSON); k.Err != nil {
+		return k
+	}
+	if k.Stored, k.Err = r.encodeKeys(r.listed, k.JSON); k.Err != nil && len(own) > 0 {
+		k.Subject = subject
+		k.Stored, k.Err = r.encodeKeys(own, k.JSON)
+	}
+	return k
+}
+
+// jsonSpellings returns text itself if it is JSON, and text as a string with the escapes of the common JSON writers.
+func jsonSpellings(text string) (all []string) {
+	if !utf8.ValidString(text) {
+		return nil
+	}
+	var compact bytes.Buffer
+	if json.Compact(&compact, []byte(text)) == nil {
+		all = append(all, compact.String())
+	}
+	var ascii []byte
+	for _, unit := range utf16.Encode([]rune(quote(text))) {
+		if unit < utf8.RuneSelf {
+			ascii = append(ascii, byte(unit))
+		} else {
+			ascii = fmt.Appendf(ascii, `\u%04x`, unit)
+		}
+	}
+	htmlSafe, _ := json.Marshal(text)
+	return append(all, quote(text), string(ascii), string(htmlSafe))
+}
+
+func quote(text string) string {
+	var out output
+	out.text(text)
+	return string(out.json)
+}
+
+// jsonKey is a decoded key. The numbers in its value have the type json.Number.
+type jsonKey struct {
+	text  string
+	value any
+}
+
+// encodeKeys skips the schemas that cannot be compiled, because no key is decoded with them.
+func (r *Registry) encodeKeys(with []*schema, texts []string) (stored [][]byte, _ error) {
+	e := encoder{stored: map[string]bool{}}
+	for _, text := range texts {
+		key, d := jsonKey{text: text}, json.NewDecoder(strings.NewReader(text))
+		d.UseNumber()
+		if err := d.Decode(&key.value); err != nil {
+			return nil, err
+		}
+		for _, e.schema = range with {
+			if r.compile(e.schema) == nil {
+				e.schema.codec.encode(&e, key)
+			}
+			if e.err != nil {
+				return nil, e.err
+			}
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(e.stored)) {
+		stored = append(stored, []byte(key))
+	}
+	return stored, nil
+}
+
+// encoder collects the stored forms of a key. The functions that encode a value return all of its encodings, and none
+// if it does not fit the type. An encoding that decodes to something else is harmless, because the search compares each
+// record again.
+type encoder struct {
+	schema *schema // the current one
+	stored map[string]bool
+	err    error
+}
+
+var errManyEncodings = fmt.Errorf("the key has more than %d encodings", maxStoredKeys)
+
+// giveUp is for a value that may fit its type, but whose encodings cannot be listed.
+func (e *encoder) giveUp(what string) []string {
+	e.err = cmp.Or(e.err, fmt.Errorf("schema %d encodes the key with %s", e.schema.ID, what))
+	return nil
+}
+
+// add adds each payload with the schema's id, with its GUID, and alone, as in a record that names the schema in a
+// header. Only Protobuf has message indexes.
+func (e *encoder) add(messageIndexes string, payloads []string) {
+	for _, payload := range payloads {
+		guid, _ := hex.DecodeString(e.schema.guid())
+		e.stored[string(binary.BigEndian.AppendUint32([]byte{magicID}, uint32(e.schema.ID)))+messageIndexes+payload] = true
+		e.stored[string(append([]byte{magicGUID}, guid...))+messageIndexes+payload] = true
+		e.stored[payload] = true
+	}
+	if len(e.stored) > maxStoredKeys {
+		e.err = cmp.Or(e.err, errManyEncodings)
+	}
+}
+
+// concat returns each head followed by each tail.
+func (e *encoder) concat(heads, tails []string) (all []string) {
+	if len(heads)*len(tails) > maxStoredKeys {
+		e.err = cmp.Or(e.err, errManyEncodings)
+		return nil
+	}
+	for _, head := range heads {
+		for _, tail := range tails {
+			all = append(all, head+tail)
+		}
+	}
+	return all
+}
