@@ -32,12 +32,19 @@ func (standaloneHealth) ControllerSilence() time.Duration { return 0 }
 func openAdminPort(ctx context.Context, b *baseNode, dirs *disks, h roleHealth, note string) (*admin.Port, error) {
 	c := b.config()
 	b.metrics.WatchDirectories(dirs.Logs())
+	var handshake admin.Handshake
+	if c.AdminTLS {
+		var err error
+		if handshake, err = b.listeners.AdminHandshake(); err != nil {
+			return nil, err
+		}
+	}
 	port, err := admin.Open(ctx, admin.Options{
 		Address: c.AdminListener, Listen: b.opts.Network.Listen, Optional: b.opts.Properties[admin.ListenerKey] == "",
 		TokenFile: c.AdminTokenFile, WarnIfExposed: b.secrets.WarnIfExposed, Protection: b.protection,
 		Subject: fmt.Sprintf("node %d%s", c.NodeID, note), Metrics: b.metrics, Memory: b.decompression,
-		Spare: b.fds.CloseIdle,
-		Mux:   b.mux, MemoryLimit: b.memoryLimit,
+		Spare: b.fds.CloseIdle, TLS: handshake,
+		Mux: b.mux, MemoryLimit: b.memoryLimit,
 		Health: admin.Health{Ready: b.ready.Load, NotReadyReason: h.NotReadyReason, Dirs: dirs.Logs(),
 			MetadataFailure: dirs.MetadataDirFailure, ControllerSilence: h.ControllerSilence, Verdict: &b.verdict,
 			Remarks: func() []string { return slices.Concat(dirs.Warnings(), h.Warnings(), b.rejections.Warnings()) }},

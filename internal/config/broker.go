@@ -86,7 +86,8 @@ type Broker struct {
 	ShareStateTopic  InternalTopic
 	ShareCoordinator ShareCoordinator
 
-	AdminListener  string        // "" for none
+	AdminListener  string        // HOST:PORT, or "" for none
+	AdminTLS       bool          // the admin port uses TLS
 	AdminTokenFile string        // "" for none
 	JAASFile       string        // "" for none
 	APIVersions    string        // wide or kafka
@@ -280,7 +281,7 @@ func (b *Broker) fillTopics(n *Node) {
 }
 
 func (b *Broker) fillOwn(n *Node) {
-	b.AdminListener = n.text("tidemark.admin.listener")
+	b.AdminListener, b.AdminTLS = parseAdminListener(n.text("tidemark.admin.listener"))
 	b.AdminTokenFile = n.text("tidemark.admin.token.file")
 	b.JAASFile = n.text(JAASFileKey)
 	b.APIVersions = n.text("tidemark.api.versions")

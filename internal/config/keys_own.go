@@ -41,7 +41,8 @@ var dynamicOwnKeys = []string{keyIndexTopicsKey, slowLookupKey}
 // descriptions appear in the help of "tidemark serve" and in doc/reference/configuration.md.
 var ownKeys = []Definition{
 	key("tidemark.admin.listener", String, "127.0.0.1:9464", nil, Medium,
-		"HOST:PORT of the admin port, which serves the web UI, /metrics, /why, /live and /ready; empty for none."),
+		"HOST:PORT of the admin port, which serves the web UI, /metrics, /why, /live and /ready; https://HOST:PORT "+
+			"for TLS with the node's keystore; empty for none."),
 	key("tidemark.admin.token.file", String, "", nil, Medium,
 		"File with the token that the web UI, /metrics and /why require; empty for no authentication."),
 	key("tidemark.api.versions", String, "wide", oneOf("wide", "kafka"), Low,

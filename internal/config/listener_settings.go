@@ -182,6 +182,7 @@ func (n *Node) MisdirectedKeys() []string {
 		read := slices.ContainsFunc(prefixes, func(prefix string) bool {
 			return exactDefinition(strings.TrimPrefix(name, prefix)) != nil
 		})
+		read = read || n.broker.AdminTLS && strings.HasPrefix(name, n.OfListener(AdminListenerName).OwnKey("ssl."))
 		return !read && strings.HasPrefix(name, listenerPrefix) && (isBrokerKey(name) || isMechanismKey(name)) &&
 			!strings.HasSuffix(name, JAASKey)
 	})

@@ -38,7 +38,7 @@ func readSecurity(settings Properties) (s Security, err error) {
 	switch s.Protocol {
 	case "PLAINTEXT", "SASL_PLAINTEXT":
 	case "SSL", "SASL_SSL":
-		s.TLS, err = tlsConfig(settings)
+		s.TLS, err = LoadTLS(settings)
 	default:
 		err = Fail(ClassConfigException, "Invalid value %s for configuration security.protocol: String must be one of "+
 			"(case insensitive): PLAINTEXT, SASL_PLAINTEXT, SASL_SSL, SSL", s.Protocol)

@@ -15,8 +15,8 @@ import (
 	"tidemark/internal/security/keystore"
 )
 
-// tlsConfig reads the ssl.* settings, the keystore and the truststore.
-func tlsConfig(settings Properties) (*keystore.Client, error) {
+// LoadTLS reads the ssl.* settings, the keystore and the truststore.
+func LoadTLS(settings Properties) (*keystore.Client, error) {
 	lookUp := keystore.Settings(func(key string) (string, bool) {
 		text, set := settings[key]
 		return text, set

@@ -20,7 +20,7 @@ it prints only a summary on standard error. With --group or --topic, it first pr
 of that group or topic.
 
 By default, it queries the admin port of any running node, which reports on the entire
-cluster.
+cluster. If that port uses TLS, the CA comes from the ssl.* settings of --command-config.
 
 With --bootstrap-server, it connects to Kafka or Tidemark as a client does: DNS, TCP, TLS,
 SASL, metadata, and then every advertised address. It reports the first step that fails and
@@ -93,8 +93,10 @@ func (o *options) diagnose(c *cobra.Command, dirs []string, port adminPort, q wh
 		return nil, err
 	case c.Flags().Changed("bootstrap-server"):
 		return o.diagnoseAsClient(c, dirs, q)
-	case c.Flags().Changed("command-config") || c.Flags().Changed("timeout"):
-		return nil, errors.New("--command-config and --timeout need --bootstrap-server")
+	case c.Flags().Changed("timeout"):
+		return nil, errors.New("--timeout needs --bootstrap-server")
+	case c.Flags().Changed("command-config") && !c.Flags().Changed("admin"):
+		return nil, errors.New("--command-config needs --bootstrap-server or --admin")
 	case len(dirs) > 0 && (c.Flags().Changed("admin") || port.tokenFile != ""):
 		return nil, errors.New("specify either DIR, or --admin and --token-file for a running broker")
 	case len(dirs) > 0:
@@ -102,6 +104,7 @@ func (o *options) diagnose(c *cobra.Command, dirs []string, port adminPort, q wh
 	case o.config != "" || len(o.set) > 0:
 		return nil, errors.New("--config and --set need a DIR: a running broker knows its settings")
 	}
+	port.settings = o.clientSettings
 	return port.fetchReport(c.Context(), q)
 }
 

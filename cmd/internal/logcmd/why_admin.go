@@ -2,16 +2,19 @@ package logcmd
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
 	"time"
 	"unicode"
 
+	"tidemark/cmd/internal/cli"
 	"tidemark/internal/java/textfile"
 	"tidemark/internal/observe/why"
 )
@@ -19,6 +22,7 @@ import (
 // adminPort is the admin port of a running broker.
 type adminPort struct {
 	address, tokenFile string
+	settings           func() (cli.Properties, error) // called only if the port uses TLS
 }
 
 const maxReportBytes = 64 << 20
@@ -28,17 +32,15 @@ func (p adminPort) fetchReport(ctx context.Context, q why.Question) (*why.Report
 	if err != nil {
 		return nil, err
 	}
-	// Send the token only to the given address, never to a proxy or a redirect target.
-	client := http.Client{Timeout: time.Minute, Transport: &http.Transport{DisableKeepAlives: true},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	host := request.URL.Host
-	response, err := client.Do(request)
-	if failure, ok := errors.AsType[*url.Error](err); ok {
-		err = failure.Err
+	if !strings.Contains(p.address, "://") {
+		if request.URL.Scheme, err = p.detectScheme(request); err != nil {
+			return nil, err
+		}
 	}
+	host := request.URL.Host
+	response, err := p.send(request)
 	if err != nil {
-		return nil, fmt.Errorf("cannot reach the admin port at %s (%w): specify the broker's tidemark.admin.listener "+
-			"with --admin, connect as a client with --bootstrap-server, or read its files with tidemark why DIR", host, err)
+		return nil, err
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
@@ -50,6 +52,64 @@ func (p adminPort) fetchReport(ctx context.Context, q why.Question) (*why.Report
 		return nil, fmt.Errorf("%s sent no report: check that it is the broker's tidemark.admin.listener", host)
 	}
 	return report, nil
+}
+
+// detectScheme finds out whether the port requires TLS, without sending the token.
+func (p adminPort) detectScheme(request *http.Request) (string, error) {
+	probe := request.Clone(request.Context())
+	probe.Method, probe.Header, probe.URL.RawQuery = http.MethodOptions, http.Header{}, ""
+	response, err := p.send(probe)
+	if err != nil {
+		return "", err
+	}
+	defer response.Body.Close()
+	if response.StatusCode == http.StatusUpgradeRequired {
+		return "https", nil
+	}
+	return "http", nil
+}
+
+func (p adminPort) send(request *http.Request) (*http.Response, error) {
+	transport := &http.Transport{DisableKeepAlives: true}
+	if request.URL.Scheme == "https" {
+		settings, err := p.settings()
+		if err != nil {
+			return nil, err
+		}
+		stores, err := cli.LoadTLS(settings)
+		if err != nil {
+			return nil, fmt.Errorf("--command-config: %w", cli.AsFailure(err).WithCauses())
+		}
+		transport.TLSClientConfig = stores.ForHost(request.URL.Hostname())
+	}
+	// Send the token only to the given address, never to a proxy or a redirect target.
+	client := http.Client{Timeout: time.Minute, Transport: transport,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	response, err := client.Do(request)
+	if err != nil {
+		return nil, adminConnectionError(request.URL.Host, err)
+	}
+	return response, nil
+}
+
+func adminConnectionError(host string, err error) error {
+	if failure, ok := errors.AsType[*url.Error](err); ok {
+		err = failure.Err
+	}
+	if rejected, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return fmt.Errorf("cannot verify the admin port at %s (%w): --command-config needs a truststore with the CA, "+
+			"and --admin a host that is in the certificate", host, rejected.Err)
+	}
+	if alert, ok := errors.AsType[*net.OpError](err); ok && alert.Op == "remote error" {
+		return fmt.Errorf("the admin port at %s rejected the TLS handshake (%w): check the keystore and the other ssl.* "+
+			"settings in --command-config", host, alert.Err)
+	}
+	if errors.Is(err, http.ErrSchemeMismatch) {
+		return fmt.Errorf("the admin port at %s does not use TLS: remove https:// from --admin, or add it to the "+
+			"broker's tidemark.admin.listener", host)
+	}
+	return fmt.Errorf("cannot reach the admin port at %s (%w): specify the broker's tidemark.admin.listener "+
+		"with --admin, connect as a client with --bootstrap-server, or read its files with tidemark why DIR", host, err)
 }
 
 func (p adminPort) request(ctx context.Context, q why.Question) (*http.Request, error) {

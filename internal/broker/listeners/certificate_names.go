@@ -40,7 +40,7 @@ func (l *tlsListener) mismatch() string {
 }
 
 func (l *tlsListener) warnOfMismatch() {
-	if names := l.mismatch(); names != "" {
+	if names := l.mismatch(); names != "" && l.advertisedHost != "" {
 		l.log.Warn("certificate is not valid for the advertised host, so clients that verify host names reject it: "+
 			"add the host to its subject alternative names, or change advertised.listeners",
 			"advertised", l.advertisedHost, "names", names)

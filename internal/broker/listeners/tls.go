@@ -45,13 +45,22 @@ type tlsListener struct {
 	failure string    // why the last renewal failed, so that it is logged once
 	warned  time.Time // time of the last expiry warning
 
-	advertisedHost string
+	advertisedHost string // "" for the admin port
 }
 
-// handshake loads a listener's keystore and truststore, and keeps them up to date.
 func (s *Set) handshake(listener *Listener) (server.Handshake, error) {
-	l := &tlsListener{Listener: listener.config, log: s.opts.Log.With("listener", listener.Name), audit: s.opts.Audit}
-	l.advertisedHost = cmp.Or(listener.Advertised.Host, s.advertised(listener.config, 0).Host)
+	l, err := s.addTLSListener(listener.config, cmp.Or(listener.Advertised.Host, s.advertised(listener.config, 0).Host))
+	if err != nil {
+		return nil, err
+	}
+	listener.certificates = l
+	return l.handshake, nil
+}
+
+// addTLSListener loads a listener's keystore and truststore, and keeps them up to date.
+func (s *Set) addTLSListener(c config.Listener, advertisedHost string) (*tlsListener, error) {
+	l := &tlsListener{Listener: c, log: s.opts.Log.With("listener", c.Name), audit: s.opts.Audit,
+		advertisedHost: advertisedHost}
 	loaded, err := s.loadStores(l)
 	if err != nil {
 		return nil, err
@@ -64,8 +73,7 @@ func (s *Set) handshake(listener *Listener) (server.Handshake, error) {
 		s.opts.Scheduler.Every(renewalInterval, renewalInterval, func() { s.renewStores(time.Now()) })
 	}
 	s.opts.Metrics.WatchCertificate(l.Name, func() time.Time { return l.current.Load().FirstToExpire().NotAfter })
-	listener.certificates = l
-	return l.handshake, nil
+	return l, nil
 }
 
 func (s *Set) loadStores(l *tlsListener) (*keystore.Server, error) {

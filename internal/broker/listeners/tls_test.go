@@ -1,15 +1,19 @@
 package listeners
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"net"
 	"os"
 	"sync"
 	"testing"
 	"time"
 
+	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/secretfile"
 	"tidemark/test/harness/certs"
+	"tidemark/test/harness/must"
 )
 
 func replaceFile(t *testing.T, path string, data []byte) {
@@ -93,4 +97,30 @@ func TestCertificateIsComparedWithTheAdvertisedHost(t *testing.T) {
 		props["advertised.listeners"] = "SSL://" + c.host + ":9092"
 		open(t, props).logged("not valid for the advertised host", c.warnings)
 	}
+}
+
+func TestAdminPortRenewsItsOwnKeyStore(t *testing.T) {
+	t.Parallel()
+	ca, props := certs.NewCA(t), map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0"}
+	for key, value := range ca.Settings(t, certs.JKS, ca.Issue(t, "broker")) {
+		props["listener.name.admin."+key] = value
+	}
+	n := open(t, props)
+	handshake := must.Value(n.AdminHandshake())
+	port := &Listener{}
+	port.Net = n.Clients()[0].Net
+	port.TLS = func(ctx context.Context, plain net.Conn) (net.Conn, protocol.Principal, error) {
+		conn, err := handshake(ctx, plain)
+		return conn, protocol.Anonymous, err
+	}
+	renewed := ca.Issue(t, "broker", func(r *certs.Request) { r.NotAfter = time.Now().AddDate(0, 6, 0) })
+	replaceFile(t, props["listener.name.admin.ssl.keystore.location"], renewed.KeyStore(t, certs.JKS))
+	n.renewStores(time.Now())
+	if !certificateOf(t, port, ca.ClientConfig(nil)).Equal(renewed.Certificate) {
+		t.Error("the port does not show the renewed certificate")
+	}
+	if !n.expires["admin"]().Equal(renewed.NotAfter) {
+		t.Error("the metric does not show the renewal")
+	}
+	n.logged("advertised host", 0)
 }

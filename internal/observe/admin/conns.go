@@ -136,6 +136,9 @@ func (c *conn) Close() error {
 type connKey struct{}
 
 func withConn(ctx context.Context, c net.Conn) context.Context {
+	if detecting, ok := c.(*detectingConn); ok {
+		ctx, c = context.WithValue(ctx, detectingConnKey{}, detecting), detecting.Conn
+	}
 	return context.WithValue(ctx, connKey{}, c)
 }
 

@@ -7,8 +7,8 @@
 //	/, /tail  the web UI of package web                web.go, web_source.go, web_cluster.go
 //	/search   continues a search in the web UI         web.go
 //
-// survey.go reports the state of this node to package survey. token.go controls access, and conns.go keeps one client
-// from taking all connections.
+// survey.go reports the state of this node to package survey. token.go controls access, tls.go encrypts connections,
+// and conns.go keeps one client from taking all connections.
 //
 // The port opens early during startup, so that a long recovery can be monitored. [Options] therefore holds only what
 // exists by then. The broker's components are attached later with [Port.AttachBroker], and the controller with

@@ -34,13 +34,15 @@ const (
 	scrapeTimeout = 3 * time.Second
 )
 
-// Options configure a [Port]. Only Address and TokenFile may be empty.
+// Options configure a [Port]. Only Address, TLS and TokenFile may be empty.
 type Options struct {
 	Address string // "" disables the port
 	// Listen opens the socket, and is needed only with an Address.
 	Listen func(ctx context.Context, address string) (net.Listener, error)
 	// Optional is set if Address is the default. The node then runs without the port if it cannot be opened.
 	Optional bool
+	// TLS is nil for plain HTTP.
+	TLS Handshake
 	// TokenFile holds the token that clients must send.
 	TokenFile string
 	// WarnIfExposed is called with TokenFile after the file has been validated.
@@ -101,8 +103,12 @@ func Open(ctx context.Context, o Options) (*Port, error) {
 	p.address = listener.Addr()
 	o.Logger.Info("admin port is open", "address", p.Address(), "paths", "/ /metrics /ready /live")
 	p.warnIfOpenToAll()
+	listener = &limitedListener{Listener: listener, spare: o.Spare, log: o.Logger}
+	if o.TLS != nil {
+		listener = &detectingListener{Listener: listener, handshake: o.TLS, log: o.Logger}
+	}
 	go func() {
-		err := p.server.Serve(&limitedListener{Listener: listener, spare: o.Spare, log: o.Logger})
+		err := p.server.Serve(listener)
 		if !errors.Is(err, http.ErrServerClosed) {
 			o.Logger.Error("admin port failed", "error", err)
 		}
@@ -137,7 +143,13 @@ func (p *Port) routes() *http.ServeMux {
 }
 
 // ServeHTTP routes a request to the port's handlers.
-func (p *Port) ServeHTTP(w http.ResponseWriter, r *http.Request) { p.mux.ServeHTTP(w, r) }
+func (p *Port) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if lacksTLS(r) && r.URL.Path != "/live" && r.URL.Path != "/ready" {
+		p.requireTLS(w, r)
+		return
+	}
+	p.mux.ServeHTTP(w, r)
+}
 
 func serveLive(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintln(w, "live") }
 
@@ -159,6 +171,11 @@ func (p *Port) Address() string {
 func (p *Port) WebUIURL() string {
 	if !isLoopback(p.address) {
 		return ""
+	}
+	if p.o.TLS != nil { // the certificate is more likely to have the configured host than its IP address
+		host, _, _ := net.SplitHostPort(p.o.Address)
+		_, port, _ := net.SplitHostPort(p.Address())
+		return "https://" + net.JoinHostPort(host, port) + "/"
 	}
 	return "http://" + p.address.String() + "/"
 }

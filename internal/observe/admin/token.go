@@ -72,6 +72,9 @@ func (p *Port) withToken(page http.HandlerFunc) http.HandlerFunc {
 
 // mayReadNames reports whether a public endpoint may reveal topic and directory names to this client.
 func (p *Port) mayReadNames(r *http.Request) bool {
+	if lacksTLS(r) {
+		return false
+	}
 	path := p.o.TokenFile
 	if path == "" {
 		return true

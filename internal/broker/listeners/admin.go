@@ -1,0 +1,25 @@
+package listeners
+
+import (
+	"context"
+	"fmt"
+	"net"
+
+	"tidemark/internal/config"
+)
+
+// AdminHandshake loads the certificates of the admin port, and keeps them up to date. The result starts TLS on a new
+// connection.
+func (s *Set) AdminHandshake() (func(context.Context, net.Conn) (net.Conn, error), error) {
+	// As on a SASL_SSL listener, a client certificate does not name the user, and is required only if ssl.client.auth
+	// has the listener's prefix.
+	l, err := s.addTLSListener(config.Listener{Name: config.AdminListenerName, Protocol: "SASL_SSL"}, "")
+	if err != nil {
+		return nil, fmt.Errorf("admin port (its settings are ssl.* and %s): %w",
+			s.opts.Static.OfListener(config.AdminListenerName).OwnKey("ssl.*"), err)
+	}
+	return func(ctx context.Context, plain net.Conn) (net.Conn, error) {
+		conn, _, err := l.handshake(ctx, plain)
+		return conn, err
+	}, nil
+}
