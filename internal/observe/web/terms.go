@@ -170,10 +170,10 @@ func (m *matcher) excerpt(data []byte) string {
 	if m.text == nil || len(data) <= listedBytes {
 		return ""
 	}
-	at := m.text.Find(data)
-	if at == nil || at[1] <= listedBytes {
+	text, at := m.text.Find(data)
+	if _, visible := m.text.Find(data[:listedBytes]); at == nil || visible != nil && at[1] <= listedBytes {
 		return ""
 	}
-	around := atMost(data[max(at[0]-margin, 0):min(at[1]+margin, len(data))], listedBytes)
+	around := atMost(text[max(at[0]-margin, 0):min(at[1]+margin, len(text))], listedBytes)
 	return strings.ToValidUTF8(string(around), "")
 }

@@ -7,6 +7,7 @@ import (
 	"regexp/syntax"
 	"slices"
 	"strings"
+	"sync"
 	"unicode/utf8"
 )
 
@@ -32,13 +33,32 @@ func newPattern(re *regexp.Regexp) *pattern {
 	return p
 }
 
+var unescapeBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// match reports whether the expression matches data as it is stored, or with its JSON escapes decoded.
 func (p *pattern) match(data []byte) bool {
+	candidate := p.mayMatch(data)
+	if candidate && (p.plain || p.run(data)) {
+		return true
+	}
+	if !candidate && !escapesAny(data, p.needed) || firstJSONEscape(data) < 0 {
+		return false
+	}
+	text := unescapeBuffers.Get().(*[]byte)
+	if len(data) <= maxKeptText {
+		defer unescapeBuffers.Put(text)
+	}
+	*text = appendUnescapedJSON((*text)[:0], data)
+	return p.mayMatch(*text) && (p.plain || p.run(*text))
+}
+
+func (p *pattern) mayMatch(data []byte) bool {
 	for _, text := range p.needed {
 		if bytes.Contains(data, text) {
-			return p.plain || p.run(data)
+			return true
 		}
 	}
-	return p.needed == nil && p.run(data)
+	return p.needed == nil
 }
 
 // checkBytes is how much data an expression may read between two checks of the time limit.

@@ -24,7 +24,7 @@ func (f *prefilter) passes(p *Term, data []byte) bool {
 			return true
 		}
 	}
-	return false
+	return p.expression != nil && escapesAny(data, p.expression.needed)
 }
 
 func (f *prefilter) learn(texts [][]byte, sample []byte) {

@@ -59,10 +59,15 @@ func (s *Selector) StopWhen(expired func() bool) {
 	}
 }
 
-// Find returns the bounds of the first match of Grep's regular expression in data, or nil.
-func (s *Selector) Find(data []byte) []int {
+// Find returns the bounds of the first match of Grep's regular expression in text, or nil. The text is data, with its
+// JSON escapes decoded if the match depends on that.
+func (s *Selector) Find(data []byte) (text []byte, bounds []int) {
 	if s.grep == nil || s.grep.expression == nil {
-		return nil
+		return data, nil
 	}
-	return s.grep.expression.find(data)
+	if bounds = s.grep.expression.find(data); bounds != nil || firstJSONEscape(data) < 0 {
+		return data, bounds
+	}
+	text = appendUnescapedJSON(nil, data)
+	return text, s.grep.expression.find(text)
 }
