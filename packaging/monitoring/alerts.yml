@@ -1,4 +1,7 @@
 # Alert rules for Prometheus. They expect one scrape job for each cluster, with a name that begins with "tidemark".
+#
+# increase() misses an event before the first scrape, such as a repair during startup. The rules for rare events
+# therefore also fire for a counter above 0 in a new process, or in a new series if the start time is unknown (macOS).
 groups:
   - name: tidemark
     rules:
@@ -122,7 +125,10 @@ groups:
           summary: "Followers keep dropping out of the ISR"
           description: "The broker's log shows the partitions. Check the disks and the network of their followers."
       - alert: TidemarkCommittedRecordsLost
-        expr: increase(tidemark_unclean_truncations_total[1h]) > 0
+        expr: |
+          increase(tidemark_unclean_truncations_total[1h]) > 0
+          or tidemark_unclean_truncations_total > 0 and time() - process_start_time_seconds < 3600
+          or tidemark_unclean_truncations_total > 0 unless last_over_time(tidemark_unclean_truncations_total[1d] offset 1h) unless process_start_time_seconds
         labels: {severity: critical}
         annotations:
           summary: "A new leader lacks records that were committed"
@@ -146,6 +152,97 @@ groups:
         annotations:
           summary: "Stored records are corrupt"
           description: "Check the disk. Replicated partitions repair themselves, and tidemark why shows any corruption that remains."
+      - alert: TidemarkReplicaUnrepaired
+        expr: tidemark_partitions_unrepaired > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} corrupt replicas cannot be repaired, usually because no intact copy is reachable"
+          description: "Start the brokers that have the other replicas. tidemark why shows the partitions, and what to do if no copy is left."
+      - alert: TidemarkSegmentsRepaired
+        expr: |
+          increase(tidemark_segments_repaired_total[1h]) > 0
+          or tidemark_segments_repaired_total > 0 and time() - process_start_time_seconds < 3600
+          or tidemark_segments_repaired_total > 0 unless last_over_time(tidemark_segments_repaired_total[1d] offset 1h) unless process_start_time_seconds
+        labels: {severity: warning}
+        annotations:
+          summary: "Corrupt or missing segments were restored from other replicas"
+          description: "The broker's log shows the partitions. Check the disk, and replace it if this happens again."
+      - alert: TidemarkReplicaBackfilled
+        expr: |
+          increase(tidemark_replica_backfills_total[1h]) > 0
+          or tidemark_replica_backfills_total > 0 and time() - process_start_time_seconds < 3600
+          or tidemark_replica_backfills_total > 0 unless last_over_time(tidemark_replica_backfills_total[1d] offset 1h) unless process_start_time_seconds
+        labels: {severity: warning}
+        annotations:
+          summary: "A follower fetched records again that were missing from its log"
+          description: "The broker's log shows the partitions. Check the disk, and whether another program deletes files in the log directories."
+      - alert: TidemarkMetadataLogRepaired
+        expr: |
+          increase(tidemark_metadata_log_repairs_total[1h]) > 0
+          or tidemark_metadata_log_repairs_total > 0 and time() - process_start_time_seconds < 3600
+          or tidemark_metadata_log_repairs_total > 0 unless last_over_time(tidemark_metadata_log_repairs_total[1d] offset 1h) unless process_start_time_seconds
+        labels: {severity: warning}
+        annotations:
+          summary: "The node replaced its corrupt metadata log"
+          description: "Check the disk. Delete the cut-*.old files once tidemark why reports no problem."
+      - alert: TidemarkUncleanRecovery
+        expr: |
+          increase(tidemark_controller_unclean_recoveries_total[1h]) > 0
+          or tidemark_controller_unclean_recoveries_total > 0 and time() - process_start_time_seconds < 3600
+          or tidemark_controller_unclean_recoveries_total > 0 unless last_over_time(tidemark_controller_unclean_recoveries_total[1d] offset 1h) unless process_start_time_seconds
+        labels: {severity: critical}
+        annotations:
+          summary: "A partition lost all in-sync replicas, and the one with the most complete log was elected"
+          description: "Records that no replica had flushed may be lost. The controller's log shows the partitions."
+      - alert: TidemarkNodeUnhealthy
+        expr: tidemark_unhealthy == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The node cannot serve its partitions ({{ $labels.cause }})"
+          description: "tidemark why shows the disk or network link at fault. The node returns by itself once that works."
+      - alert: TidemarkBrokerSteppedAside
+        expr: |
+          increase(tidemark_step_asides_total[1h]) > 0
+          or tidemark_step_asides_total > 0 and time() - process_start_time_seconds < 3600
+          or tidemark_step_asides_total > 0 unless last_over_time(tidemark_step_asides_total[1d] offset 1h) unless process_start_time_seconds
+        labels: {severity: warning}
+        annotations:
+          summary: "The broker gave up its leaderships because it was unhealthy"
+          description: "The broker's log shows the cause, even if it has ended. Check the disks and the network."
+      - alert: TidemarkMemoryRejections
+        expr: |
+          increase(tidemark_memory_rejections_total[15m]) > 0
+          or tidemark_memory_rejections_total > 0 and time() - process_start_time_seconds < 900
+          or tidemark_memory_rejections_total > 0 unless last_over_time(tidemark_memory_rejections_total[1d] offset 15m) unless process_start_time_seconds
+        labels: {severity: warning}
+        annotations:
+          summary: "The node rejected requests or connections to stay below its memory limit"
+          description: "Raise the limit, or delete unused groups and topics."
+      - alert: TidemarkDeadLettersDropped
+        expr: |
+          increase(tidemark_share_dead_letters_dropped_total[1h]) > 0
+          or tidemark_share_dead_letters_dropped_total > 0 and time() - process_start_time_seconds < 3600
+          or tidemark_share_dead_letters_dropped_total > 0 unless last_over_time(tidemark_share_dead_letters_dropped_total[1d] offset 1h) unless process_start_time_seconds
+        labels: {severity: warning}
+        annotations:
+          summary: "Records could not be written to a dead-letter queue"
+          description: "The broker's log shows the share group and the reason."
+      - alert: TidemarkShareStateUnavailable
+        expr: rate(tidemark_share_state_retries_total[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Share groups cannot read or write their state"
+          description: "Check that __share_group_state exists and has leaders. Creating it takes three brokers by default."
+      - alert: TidemarkCompactionSkipsSegments
+        expr: tidemark_cleaner_left_out_segments > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Compaction skips {{ $value }} segments that it cannot read"
+          description: "The broker's log shows the segments. Check the disk, and run tidemark why."
       - alert: TidemarkSlowDisk
         expr: histogram_quantile(0.9, rate(tidemark_flush_seconds_bucket[30m])) > 10
         for: 30m
@@ -258,7 +355,10 @@ groups:
           summary: "A certificate of listener {{ $labels.listener }} expires in {{ $value | humanizeDuration }}"
           description: "Replace the keystore. The broker reloads it within a minute, or logs why it cannot."
       - alert: TidemarkHandlerPanics
-        expr: increase(tidemark_handler_panics_total[15m]) > 0
+        expr: |
+          increase(tidemark_handler_panics_total[15m]) > 0
+          or tidemark_handler_panics_total > 0 and time() - process_start_time_seconds < 900
+          or tidemark_handler_panics_total > 0 unless last_over_time(tidemark_handler_panics_total[1d] offset 15m) unless process_start_time_seconds
         labels: {severity: warning}
         annotations:
           summary: "A request hit a bug in the broker"
