@@ -1,6 +1,7 @@
 package why_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ var (
 	voting   = active.Peer{Responded: true, HasVote: true}
 	voteless = active.Peer{Responded: true}
 	java     = active.Peer{Responded: true, Java: true}
+	rejects  = active.Peer{Rejects: true, LastError: errors.New("wrong password")}
 	silent   = active.Peer{HasVote: true}
 )
 
@@ -48,7 +50,10 @@ func TestQuorumCauses(t *testing.T) {
 			"can lose 1 more voter."},
 		"two of three down": {seenByOne(-1, quorum.Voting, silent, silent), "error no-controller, warning missing-voter",
 			"voters 2 and 3. Too few"},
-		"first start": {first, "error no-controller, warning missing-voter, warning no-vote", "waits for voter 3."},
+		"rejected": {seenByOne(-1, quorum.Voting, rejects, rejects), "error no-controller, warning missing-voter",
+			"may have a quorum without this node. Voter 2: wrong password. Voter 3: wrong password."},
+		"rejected by one": {seenByOne(2, quorum.Voting, voting, rejects), "warning missing-voter", "cannot tell how many"},
+		"first start":     {first, "error no-controller, warning missing-voter, warning no-vote", "waits for voter 3."},
 		"other lists": {disputed, "error no-controller, warning no-vote",
 			"lists voters 1, 2 and 3, but node 2 lists voters 1 and 2."},
 		"repeated id": {seenByOne(-1, quorum.NoVote, voting, voting), "error no-controller, warning no-vote",

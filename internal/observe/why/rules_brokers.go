@@ -10,6 +10,7 @@ import (
 
 	"tidemark/internal/cluster/metadata/quorum"
 	"tidemark/internal/human"
+	"tidemark/internal/human/printable"
 	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka"
 )
@@ -221,7 +222,7 @@ func (cs *clusterState) voters(match func(*node) bool) (ids []int32) {
 // lacksController reports whether there is evidence that no controller is active. Finding none is not enough, because a
 // survey cannot query a Kafka quorum.
 func (cs *clusterState) lacksController() bool {
-	if cs.survey.ActiveController() != nil {
+	if cs.survey.ActiveController() != nil || cs.quorum != nil && quorumMayExcludeSelf(cs.quorum) {
 		return false
 	}
 	ids, _ := cs.failingHeartbeats()
@@ -274,14 +275,35 @@ func missingVoters(cs *clusterState, add func(*Finding)) {
 	}
 	ids = slices.DeleteFunc(ids, func(id int32) bool {
 		n := cs.byID[id]
-		return cs.q.summarizesByBroker() && n != nil && n.Broker != nil && n.Unresponsive()
+		running, _ := cs.voterFailure(id)
+		return !running && cs.q.summarizesByBroker() && n != nil && n.Broker != nil && n.Unresponsive()
 	})
-	if len(ids) > 0 {
-		one := newFinding(Warning, "Node %d gets no response from %s.%s", self, formatIDs("voter", ids), left).
-			advise("Start any voter that is down. If all are running, the log of node %d shows why it cannot connect.", self)
-		one.Nodes = ids
-		add(one)
+	if len(ids) == 0 {
+		return
 	}
+	reasons, advice := "", checkPeersAdvice
+	for _, id := range ids {
+		running, err := cs.voterFailure(id)
+		if err != nil {
+			reasons += fmt.Sprintf(" Voter %d: %s.", id, strings.TrimSuffix(printable.Line(err.Error()), "."))
+		}
+		if !running {
+			advice = "Start any voter that is down. If all are running, run tidemark serve --check with the config of node %d."
+		}
+	}
+	one := newFinding(Warning, "Node %d gets no response from %s.%s%s", self, formatIDs("voter", ids), left, reasons).
+		advise(advice, self)
+	one.Nodes = ids
+	add(one)
+}
+
+// voterFailure returns whether a missing voter is known to be running, and the error of the last request to it.
+func (cs *clusterState) voterFailure(id int32) (running bool, err error) {
+	if cs.quorum == nil {
+		return false, cs.byID[id].Err
+	}
+	p, _ := cs.quorum.Find(id)
+	return runsButFails(cs.quorum, p), p.LastError
 }
 
 // eachController applies a check to each controller's view of itself.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"tidemark/internal/cluster/metadata/active"
 	"tidemark/internal/cluster/metadata/quorum"
@@ -40,6 +41,10 @@ func quorumRule(check func(*quorum.Status) *Finding) rule {
 func noController(s *quorum.Status) *Finding {
 	if s.Leader >= 0 {
 		return nil
+	}
+	if quorumMayExcludeSelf(s) {
+		return newFinding(Error, "Node %d knows of no active controller, because its requests to the other voters fail. "+
+			"They may have elected one without it.", s.Self.ID).advise(checkPeersAdvice, s.Self.ID)
 	}
 	one := newFinding(Error, "Node %d knows of no active controller, so no leader, ISR or topic can change.", s.Self.ID)
 	if len(s.Voters) == 0 {
@@ -152,6 +157,10 @@ func describeFaultTolerance(s *quorum.Status) string {
 	}
 	java := len(peerIDs(s, func(p active.Peer) bool { return p.Responded && p.Java }))
 	switch spare := max(own, java) - majority(s); {
+	case spare < 0 && quorumMayExcludeSelf(s):
+		return "The other voters appear to be running, and may have a quorum without this node."
+	case spare <= 0 && len(peerIDs(s, func(p active.Peer) bool { return runsButFails(s, p) })) > 0:
+		return "This node cannot tell how many more voters the quorum can lose."
 	case spare < 0:
 		return "Too few voters are left to elect a controller."
 	case spare == 0:
@@ -159,6 +168,22 @@ func describeFaultTolerance(s *quorum.Status) string {
 	default:
 		return fmt.Sprintf("The quorum can lose %s.", numFmt.Count(int64(spare), "more voter"))
 	}
+}
+
+const checkPeersAdvice = "Run tidemark serve --check with the config of node %d to find the setting at fault, and " +
+	"tidemark why on another node for the state of the quorum."
+
+// runsButFails reports whether a voter is running although this node's requests to it fail. It either rejects them, or
+// still sends its own while nothing listens at the address that this node has for it.
+func runsButFails(s *quorum.Status, p active.Peer) bool {
+	const recently = 2 * time.Second
+	return !p.Responded && (p.Rejects || p.Gone && p.Heard.After(p.Since) && s.Self.Heard.Sub(p.Heard) < recently)
+}
+
+// quorumMayExcludeSelf reports whether the other voters that are running form a majority that this node cannot use.
+func quorumMayExcludeSelf(s *quorum.Status) bool {
+	failing := len(peerIDs(s, func(p active.Peer) bool { return runsButFails(s, p) }))
+	return failing > 0 && failing+len(s.Peers)-len(s.Missing()) >= majority(s)
 }
 
 func peerIDs(s *quorum.Status, match func(active.Peer) bool) (ids []int32) {

@@ -32,6 +32,8 @@ type Peer struct {
 	Gone      bool      `json:"Gone"`     // the peer's listener refuses connections
 	Since     time.Time `json:"Since"`    // when Gone became true, or when Incarnation was first seen
 	Heard     time.Time `json:"Heard"`    // time of the last message or response from the peer, or zero
+	// Rejects means that the peer is running, but that the last request failed, as with wrong security settings.
+	Rejects bool `json:"Rejects,omitempty"`
 
 	Incarnation kafka.UUID        `json:"Incarnation"` // incarnation id of the peer's process; zero if unknown
 	DirectoryID kafka.UUID        `json:"DirectoryID"`

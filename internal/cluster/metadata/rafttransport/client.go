@@ -88,16 +88,28 @@ func (c *client) rejection(code int16) error {
 	}
 }
 
-// askForLeader sends a Fetch that is meant to fail, because the error response includes the leader and its epoch. The
-// request has no replica id, because Kafka would otherwise count it as an acknowledgement.
-func (c *client) askForLeader(ctx context.Context) (*kmsg.FetchResponse, error) {
+// isRejection reports whether a request failed although a server has accepted the connection and reacted.
+func isRejection(err error) bool {
+	return err != nil && !slices.ContainsFunc([]error{peer.ErrUnreachable, context.DeadlineExceeded, context.Canceled,
+		errUnformatted, kerr.BrokerNotAvailable}, func(other error) bool { return errors.Is(err, other) })
+}
+
+// LeaderRequest returns a Fetch that is meant to fail, because the error response includes the leader and its epoch.
+// It has no replica id, because Kafka would otherwise count it as an acknowledgement. clusterID may be empty.
+func LeaderRequest(clusterID string) *kmsg.FetchRequest {
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.CurrentLeaderEpoch, p.LastFetchedEpoch = 0, 0
 	req := kmsg.NewPtrFetchRequest()
-	req.ClusterID, req.MaxBytes = &c.o.ClusterID, 1
+	if req.MaxBytes = 1; clusterID != "" {
+		req.ClusterID = &clusterID
+	}
 	req.Topics = []kmsg.FetchRequestTopic{
 		{Topic: kafka.MetadataTopic, TopicID: kafka.MetadataTopicID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	resp, err := c.conn.Request(ctx, req)
+	return req
+}
+
+func (c *client) askForLeader(ctx context.Context) (*kmsg.FetchResponse, error) {
+	resp, err := c.conn.Request(ctx, LeaderRequest(c.o.ClusterID))
 	if err != nil {
 		return nil, err
 	}

@@ -135,6 +135,8 @@ func (l *link) note(status Contact, err error, ended, carried bool) {
 	} else if c.Responded, c.LastError = false, err; ended && !c.Gone {
 		c.Gone, c.Since = true, now
 	}
+	// A proxy in front of a stopped node also closes connections, so that counts only if the node has never responded.
+	c.Rejects = isRejection(err) && (c.Asked.IsZero() || !errors.Is(err, peer.ErrDisconnected))
 	l.missed = l.missed || carried && (err != nil || c.Java)
 	if c.Responded != before.Responded || c.Gone != before.Gone || c.Leads != before.Leads || c.Epoch != before.Epoch {
 		l.set.o.Changed.Raise()
