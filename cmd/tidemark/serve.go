@@ -75,12 +75,15 @@ tiers are served as one log.
 
 With --check, the command does not start the broker or change anything. It prints the warnings
 and any error that startup with the same options would produce, and what it could not check.
+In a cluster, it also connects to the other voters and brokers with these settings. A rejection
+fails the check; peers that are down or starting are only listed as not reached.
 Kafka or Tidemark may be running on the directories. Run it as the broker's user.
 
 Tidemark-specific configs:
 %s
 Exit status: 0 after a clean shutdown, 1 on an error. With --check: 0 if the node can start, 1
-if startup would fail, 2 if startup would wait for a controller that is not responding.`
+if startup would fail or a peer rejects the node, 2 if startup would wait for a controller that
+is not responding.`
 
 // serveHelp builds the help text, which includes the description of each Tidemark-specific config.
 func serveHelp() string {

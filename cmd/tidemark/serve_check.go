@@ -8,18 +8,31 @@ import (
 	"os"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/connectcheck"
 	"tidemark/internal/broker"
 	"tidemark/internal/broker/lifecycle"
+	"tidemark/internal/broker/peercheck"
 	"tidemark/internal/broker/tiers"
 	"tidemark/internal/config"
+	"tidemark/internal/human"
 	"tidemark/internal/java/jaas"
 )
 
 // checkStart implements serve --check. The last line of output has the result.
 func checkStart(ctx context.Context, env *cli.Env, o serveOptions, options broker.Options) error {
 	options.SystemProperties = jaas.SystemProperties(os.Getenv("KAFKA_OPTS"))
+	options.ConnectToPeer = connectcheck.ConnectToPeer
 	checked, err := broker.Check(ctx, options)
 	return reportCheck(env, o, checked, explainStart(err, o.readOnly, config.LogDirs(options.Properties)))
+}
+
+func notReached(peers []peercheck.Result) (names []string) {
+	for _, p := range peers {
+		if p.Status == peercheck.NotReached {
+			names = append(names, p.Peer+" at "+p.Address)
+		}
+	}
+	return names
 }
 
 func reportCheck(env *cli.Env, o serveOptions, checked broker.CheckResult, startErr error) error {
@@ -29,20 +42,38 @@ func reportCheck(env *cli.Env, o serveOptions, checked broker.CheckResult, start
 		verdict, status, level = "INCOMPLETE: startup would wait for a controller and may time out", 2, slog.LevelError
 	case errors.Is(startErr, tiers.ErrCannotList):
 		verdict, status, level = "FAILED: the node would start, but its tiered topics lack a permission", 1, slog.LevelError
+	case errors.Is(startErr, peercheck.ErrRejected):
+		verdict, status, level = "FAILED: the node would not work with its peers", 1, slog.LevelError
 	case startErr != nil:
 		verdict, status, level = "FAILED: the node would not start", 1, slog.LevelError
 	case checked.Holder != "":
 		verdict += " once " + checked.Holder + " has stopped"
+	}
+	summary := []any{"status", status, "error", startErr}
+	if len(checked.Peers) > 0 {
+		missed := notReached(checked.Peers)
+		if summary = append(summary, "peers_not_reached", len(missed)); len(missed) > 0 && status != 1 {
+			verdict += "; WARNING: peers not reached: " + human.ListFirst(missed, 6)
+			level = max(level, slog.LevelWarn)
+		}
 	}
 	if o.format.IsJSON() {
 		log := o.format.Logger(env.Stderr, everyLevel)
 		for _, gap := range checked.Gaps {
 			log.Info("not checked", "what", gap.What, "why", gap.Why)
 		}
-		log.Log(context.Background(), level, verdict, "status", status, "error", startErr)
+		for _, p := range checked.Peers {
+			log.Info("peer", "peer", p.Peer, "address", p.Address, "result", p.Status, "reason", p.Reason, "setting", p.Setting)
+		}
+		log.Log(context.Background(), level, verdict, summary...)
 	} else {
 		for _, gap := range checked.Gaps {
 			_, _ = fmt.Fprintf(env.Stdout, "not checked: %s: %s\n", gap.What, gap.Why)
+		}
+		for _, p := range checked.Peers {
+			if p.Status != peercheck.Rejected { // the error lists those
+				_, _ = fmt.Fprintf(env.Stdout, "%s: %s\n", p.Status, p)
+			}
 		}
 		if startErr != nil {
 			_, _ = fmt.Fprintln(env.Stderr, "tidemark:", startErr)

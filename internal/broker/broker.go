@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/base/await"
 	"tidemark/internal/base/memlimit"
 	"tidemark/internal/base/network"
+	"tidemark/internal/broker/peercheck"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
@@ -53,6 +54,8 @@ type Options struct {
 	ClusterID string
 	// FirstUsers holds the passwords of the SCRAM users of a new cluster, by name.
 	FirstUsers map[string]string
+	// ConnectToPeer, if set, makes [Check] try the other nodes of the cluster.
+	ConnectToPeer peercheck.Connector
 	// Intercept, if set, wraps the handler of all requests. image returns the current metadata.
 	Intercept func(next protocol.Handler, image func() *metadata.Image) protocol.Handler
 }

@@ -9,14 +9,13 @@ import (
 	"tidemark/internal/base/await"
 	"tidemark/internal/broker/access"
 	"tidemark/internal/broker/dryrun"
-	"tidemark/internal/broker/lifecycle"
-	"tidemark/internal/broker/tiers"
+	"tidemark/internal/broker/peercheck"
 	"tidemark/internal/coordinators/share/deadletter"
 	"tidemark/internal/kafka/metadata"
 )
 
 const (
-	// checkTimeout limits each wait of [Check] for the controllers.
+	// checkTimeout limits each wait of [Check] for another node.
 	checkTimeout = 5 * time.Second
 	// While a node is running, a check can fail spuriously: it may read a file that is being replaced, or see the
 	// directory of a deleted topic before it is renamed. A failure therefore counts only after several attempts with
@@ -30,6 +29,7 @@ type CheckResult struct {
 	// Holder identifies the process that has locked a log directory and must stop first. It is "" if there is none.
 	Holder string
 	Gaps   []dryrun.SkippedCheck
+	Peers  []peercheck.Result
 }
 
 // Check returns the error that [Start] would return, and logs the same warnings. It writes no file, takes no lock,
@@ -37,7 +37,8 @@ type CheckResult struct {
 // o.FS must be backed by the real file system.
 //
 // If the error wraps lifecycle.ErrNoController, all other checks passed, and Start would wait longer for a controller.
-// If it wraps tiers.ErrCannotList, Start would succeed.
+// If it wraps tiers.ErrCannotList, Start would succeed. If it wraps peercheck.ErrRejected, Start might succeed, but the
+// node could not work with its peers.
 func Check(ctx context.Context, o Options) (CheckResult, error) {
 	o = o.withDefaults()
 	log := o.Logger
@@ -45,11 +46,12 @@ func Check(ctx context.Context, o Options) (CheckResult, error) {
 		var release func()
 		o.Logger, release = dryrun.BufferWarnings(log)
 		run := new(dryrun.Run)
-		err := checkOnce(ctx, newDryProcess(o, run))
-		if err == nil || run.LockHolder() == "" || errors.Is(err, lifecycle.ErrNoController) || pass == checkAttempts ||
-			errors.Is(err, tiers.ErrCannotList) || !await.Sleep(ctx, checkBackoff<<(pass-1)) {
+		p := newDryProcess(o, run)
+		err := checkOnce(ctx, p)
+		if localChecksPassed(err) || run.LockHolder() == "" || pass == checkAttempts ||
+			!await.Sleep(ctx, checkBackoff<<(pass-1)) {
 			release()
-			return CheckResult{Holder: run.LockHolder(), Gaps: run.SkippedChecks()}, err
+			return CheckResult{Holder: run.LockHolder(), Gaps: run.SkippedChecks(), Peers: p.checkedPeers}, err
 		}
 	}
 }

@@ -15,6 +15,7 @@
 //	listeners     sockets, TLS and SASL, and connections to other nodes
 //	access        ACLs, and startup checks for protections that would be ignored
 //	dryrun        the simulated disk, sockets and logger with which [Check] runs the startup checks
+//	peercheck     tries a node's settings against its peers, for [Check]
 //	coordination  the transaction, group and share coordinators
 //	tiers         tiered storage: the object store, remote log metadata and the leader's tasks
 //	settings      the effective configs, and the component settings derived from them

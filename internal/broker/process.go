@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/broker/ids"
 	"tidemark/internal/broker/loggers"
 	"tidemark/internal/broker/ownership"
+	"tidemark/internal/broker/peercheck"
 	"tidemark/internal/broker/settings"
 	"tidemark/internal/config"
 	"tidemark/vfs"
@@ -34,6 +35,7 @@ type process struct {
 	// Set only for [Check].
 	dry               *dryrun.Run
 	controllerTimeout time.Duration // passed to lifecycle.Controllers
+	checkedPeers      []peercheck.Result
 
 	stops shutdownPlan
 	ready atomic.Bool // startup has ended and shutdown has not begun

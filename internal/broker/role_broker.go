@@ -8,6 +8,7 @@ import (
 	"tidemark/internal/broker/control"
 	"tidemark/internal/broker/ids"
 	"tidemark/internal/broker/lifecycle"
+	"tidemark/internal/broker/peercheck"
 	"tidemark/internal/cluster/metadata/metalog"
 	"tidemark/internal/cluster/metadata/quorum"
 	"tidemark/internal/kafka/metadata"
@@ -163,7 +164,9 @@ func (r *brokerRole) dryRun(ctx context.Context, checked error) error {
 		return checked
 	}
 	r.broker.skipRegistration()
-	return cmp.Or(dryRunService(ctx, r.baseNode, r.broker.dirs, r.expected), checked)
+	peers := peercheck.Options{ClusterID: r.broker.dirs.ClusterID(), Image: r.expected, UpToDate: checked == nil,
+		ControllerDialer: r.controllers.Dialer, BrokerDialer: r.broker.peers.Dialer}
+	return r.checkPeers(ctx, peers, cmp.Or(dryRunService(ctx, r.baseNode, r.broker.dirs, r.expected), checked))
 }
 
 func (r *brokerRole) adminPort() *admin.Port { return r.port }

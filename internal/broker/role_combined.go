@@ -119,7 +119,9 @@ func (r *combinedRole) dryRun(ctx context.Context, checked error) error {
 			return err
 		}
 	}
-	return dryRunService(ctx, r.baseNode, r.broker.dirs, found.Image)
+	peers := r.control.peerOptions()
+	peers.BrokerDialer = r.broker.peers.Dialer
+	return r.checkPeers(ctx, peers, dryRunService(ctx, r.baseNode, r.broker.dirs, found.Image))
 }
 
 // dryRunLatestMetadata runs as much of checkLatestMetadata as this node's copy of the metadata allows.

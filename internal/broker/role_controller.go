@@ -84,7 +84,7 @@ func (r *controllerRole) warnOfUnused(image *metadata.Image) {
 	access.WarnOfTokens(r.log, r.settings.Static(), image)
 }
 
-func (r *controllerRole) dryRun(_ context.Context, checked error) error {
+func (r *controllerRole) dryRun(ctx context.Context, checked error) error {
 	if checked != nil {
 		return checked
 	}
@@ -93,7 +93,8 @@ func (r *controllerRole) dryRun(_ context.Context, checked error) error {
 	r.acls.Load(image)
 	r.warnOfUnused(image)
 	r.settings.ListDifferences(image)
-	return r.dirs.Claim(image)
+	peers := r.control.peerOptions()
+	return r.checkPeers(ctx, peers, r.dirs.Claim(image))
 }
 
 func (r *controllerRole) adminPort() *admin.Port { return r.port }

@@ -55,6 +55,8 @@ type checker struct {
 	problems []*problem
 	stale    atomic.Bool // a request has failed with a retriable error, as after a leader change
 
+	allowController bool // a node is connecting to a controller
+
 	mu     sync.Mutex // guards the fields below during concurrent phases
 	view   why.ClientView
 	opened []*connection

@@ -89,7 +89,7 @@ func (c *checker) explain(ctx context.Context, conn *connection, err error) *pro
 func (c *checker) compareListener(l listener) *problem {
 	sameTransport := (l.tls == nil) == (c.Security.TLS == nil)
 	switch {
-	case len(l.peer.Versions()) > 0 && l.version(kmsg.Metadata) < 0:
+	case !c.allowController && len(l.peer.Versions()) > 0 && l.version(kmsg.Metadata) < 0:
 		return controllerPort.problem("the port belongs to a KRaft controller listener, which does not serve clients.").
 			advise("Use the port of a broker's listener that is not in controller.listener.names.")
 	case sameTransport && l.err != nil:

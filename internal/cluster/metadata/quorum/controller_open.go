@@ -24,6 +24,8 @@ type StoredState struct {
 	Image  *metadata.Image
 	Voters []int32 // nil if the node has yet to learn them
 	Alone  bool    // this node is the only voter, so Image is final
+	// Addresses holds the voters' addresses by id, as far as they are known.
+	Addresses map[int32]string
 }
 
 // PreviewController returns what [OpenController] would find, and changes nothing on disk. Its errors are those of
@@ -38,7 +40,13 @@ func PreviewController(o ControllerOptions) (StoredState, error) {
 	n.transport.Close()
 	voters := n.currentParticipation().voters
 	alone := n.isOnlyVoter(voters) && !n.onlyFormattedAlone(voters) && n.log.PendingRepair() == nil
-	return StoredState{Image: n.TakeStoredImage(), Voters: voters, Alone: alone}, n.log.Abandon()
+	addresses := map[int32]string{}
+	for _, id := range voters {
+		if address := n.addressOf(id); address != "" {
+			addresses[id] = address
+		}
+	}
+	return StoredState{Image: n.TakeStoredImage(), Voters: voters, Alone: alone, Addresses: addresses}, n.log.Abandon()
 }
 
 // OpenController opens the metadata log of a controller. Its image is empty until it has reached a leader's high

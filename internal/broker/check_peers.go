@@ -1,0 +1,63 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"math"
+	"slices"
+
+	"tidemark/internal/broker/lifecycle"
+	"tidemark/internal/broker/listeners"
+	"tidemark/internal/broker/peercheck"
+	"tidemark/internal/broker/tiers"
+	"tidemark/internal/cluster/metadata/quorum"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/vfs"
+)
+
+// localChecksPassed reports whether the error of a dry run, if any, is caused by another machine.
+func localChecksPassed(err error) bool {
+	return err == nil || errors.Is(err, lifecycle.ErrNoController) || errors.Is(err, tiers.ErrCannotList) ||
+		errors.Is(err, peercheck.ErrRejected)
+}
+
+// checkPeers is the last step of a dry run in a cluster. o holds the role's inputs, and checked is the result so far.
+func (b *baseNode) checkPeers(ctx context.Context, o peercheck.Options, checked error) (err error) {
+	if b.opts.ConnectToPeer == nil || !localChecksPassed(checked) {
+		return checked
+	}
+	o.Config, o.Listeners, o.ACLs = b.settings.Node(), b.listeners, b.acls.Settings
+	o.Connect, o.Timeout, o.Skip = b.opts.ConnectToPeer, checkTimeout, b.dry.Skip
+	o.IsOwnController = func(address string) bool {
+		own := b.settings.Static().Controller()
+		return listeners.IsController(own, address) || listeners.MayBeController(ctx, b.opts.Network, own, address)
+	}
+	b.checkedPeers, err = peercheck.Run(ctx, o)
+	return cmp.Or(ctx.Err(), err, checked)
+}
+
+// peerOptions must be called before the directories are claimed, which gives an unformatted node a random cluster id.
+func (c *clusterController) peerOptions() peercheck.Options {
+	o := peercheck.Options{ClusterID: c.dirs.ClusterID(), Image: c.users.Image(), StoredVoters: c.found.Addresses}
+	if o.UpToDate = c.found.Alone; !o.UpToDate {
+		o.ControllerDialer = c.dialer
+		o.FetchImage = func(ctx context.Context) (*metadata.Image, error) { return c.fetchImage(ctx, o.ClusterID) }
+	}
+	return o
+}
+
+// fetchImage reads the cluster's metadata into memory, as an anonymous observer with an empty log.
+func (c *clusterController) fetchImage(ctx context.Context, clusterID string) (*metadata.Image, error) {
+	node, err := c.nodeOptions()
+	if err != nil {
+		return nil, err
+	}
+	o, remote := node.Options, node.Remote
+	o.FS, o.LogDir, o.OtherDirs, o.Logger = vfs.NewMem(), "/", nil, slog.New(slog.DiscardHandler)
+	o.NodeID = math.MaxInt32 // never sent, but an observer refuses to run with a voter's id
+	remote.ClusterID, remote.Bootstrap = clusterID, slices.AppendSeq(remote.Bootstrap, maps.Values(c.found.Addresses))
+	return quorum.PreviewCluster(ctx, o, remote)
+}

@@ -1,0 +1,80 @@
+package listeners
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"tidemark/internal/cluster/peer"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/security/sasl"
+)
+
+// ErrMechanismDisabled means that a listener does not offer a dialer's SASL mechanism.
+var ErrMechanismDisabled = errors.New("the mechanism is not enabled")
+
+// TryHandshake runs the TLS handshake, if there is one, between the listener and its dialer in memory. It returns the
+// principal that the connection has before SASL, and logs nothing.
+func (l *Listener) TryHandshake(ctx context.Context, d *peer.Dialer, host string) (protocol.Principal, error) {
+	principal := protocol.Anonymous
+	if l.certificates == nil || d.TLS == nil {
+		return principal, nil
+	}
+	// Two pipes with a buffer between them, because one side may send an alert while the other is still writing.
+	client, fromClient := net.Pipe()
+	server, fromServer := net.Pipe()
+	var running sync.WaitGroup
+	relay := func(to, from net.Conn) {
+		_, _ = io.Copy(to, from)
+		_ = to.Close()
+	}
+	running.Go(func() { relay(fromServer, fromClient) })
+	running.Go(func() { relay(fromClient, fromServer) })
+	var clientErr error
+	running.Go(func() {
+		clientErr = tls.Client(client, d.TLS(host)).HandshakeContext(ctx)
+		_, _ = io.Copy(io.Discard, client)
+	})
+	stores := l.certificates.current.Load()
+	_, certificate, err := stores.Handshake(ctx, server)
+	_ = server.Close()
+	running.Wait()
+	if rejected, ok := errors.AsType[*tls.CertificateVerificationError](clientErr); ok {
+		return principal, rejected.Err
+	}
+	if err == nil && certificate != nil && l.SASL == nil {
+		principal.Name, err = stores.User(certificate)
+	}
+	return principal, cmp.Or(err, clientErr)
+}
+
+// TryLogin authenticates the dialer of a SASL listener in memory, with the SCRAM users of image. It logs nothing.
+func (l *Listener) TryLogin(ctx context.Context, d *peer.Dialer, address string, image *metadata.Image,
+) (user string, err error) {
+	i := slices.IndexFunc(l.SASL.Offers, func(o sasl.Offer) bool { return o.Name == d.SASL.Name() })
+	if i < 0 {
+		return "", ErrMechanismDisabled
+	}
+	mechanism := l.SASL.Offers[i].Mechanism
+	if scram, ok := mechanism.(*sasl.Scram); ok {
+		users := scramUsers{image: func() *metadata.Image { return image }, secret: func() []byte { return nil }}
+		mechanism = users.scram(scram.Mechanism)
+	}
+	exchange := mechanism.Start()
+	session, message, err := d.SASL.Authenticate(ctx, address)
+	for err == nil {
+		var step sasl.Step
+		if step, err = exchange.Step(message, time.Now()); err != nil || step.Done || step.Rejected != nil {
+			return step.User, cmp.Or(err, step.Rejected)
+		}
+		_, message, err = session.Challenge(step.Response)
+	}
+	return "", err
+}

@@ -1,0 +1,123 @@
+package peercheck
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"log/slog"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"tidemark/internal/broker/access"
+	"tidemark/internal/broker/listeners"
+	"tidemark/internal/broker/settings"
+	"tidemark/internal/security/auth"
+)
+
+// probeSelf checks the listener to which the given peers connect, and returns a probe only for a failure. Their
+// credentials are unknown here, so it uses the node's own. Kafka also needs those to work, because it connects to
+// itself.
+func (c *checker) probeSelf(ctx context.Context, peers []probe) []probe {
+	if len(peers) == 0 {
+		return nil
+	}
+	all, ch := c.Listeners.All(), peers[0].channel
+	i := slices.IndexFunc(all, func(l *listeners.Listener) bool { return l.Name == ch.listener })
+	if i < 0 {
+		return nil
+	}
+	p := probe{target: target{channel: ch, name: "this node", address: all[i].Advertised.Address()}}
+	if listed := settings.Controllers(c.Config.Broker()).Voters[c.self]; ch.toController && listed != "" {
+		p.address, p.source = listed, votersKey
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	if p.failure = c.checkOwnListener(ctx, all[i], p.target, peers); p.failure == nil {
+		return nil
+	}
+	return []probe{p}
+}
+
+func (c *checker) checkOwnListener(ctx context.Context, l *listeners.Listener, t target, peers []probe) *Failure {
+	host, _, _ := net.SplitHostPort(t.address)
+	principal, err := l.TryHandshake(ctx, t.dialer, host)
+	switch {
+	case ctx.Err() != nil:
+		return c.skipListener(t, ctx.Err().Error())
+	case errors.As(err, new(x509.HostnameError)):
+		return failf(WrongHostName, "the certificate of listener %s is not valid for %s.", l.Name, host)
+	case err != nil:
+		return failf(OwnCertificate, "a TLS handshake with the node's own keystore and truststore fails: %v.", err)
+	}
+	if t.dialer.SASL != nil {
+		mechanism := t.dialer.SASL.Name()
+		switch principal.Name, err = l.TryLogin(ctx, t.dialer, t.address, c.Image); {
+		case errors.Is(err, listeners.ErrMechanismDisabled):
+			return failf(WrongMechanism, "listener %s does not enable %s.", l.Name, mechanism)
+		case err != nil && c.knowsUsers(mechanism, peers):
+			return failf(WrongCredentials, "listener %s rejects the node's own credentials: %v.", l.Name, err)
+		case err != nil:
+			return c.skipListener(t, "the node's own credentials could not be verified: "+err.Error())
+		}
+	}
+	switch {
+	case c.allowsClusterAction(principal):
+		return nil
+	case !c.UpToDate && !c.hasJoined():
+		return c.skipListener(t, principal.String()+" is not in super.users, and the node has no copy of the ACLs yet")
+	}
+	return failf(NotAuthorized, "listener %s would deny %s ClusterAction on the cluster, which the nodes need.", l.Name,
+		principal)
+}
+
+func (c *checker) skipListener(t target, why string) *Failure {
+	c.Skip("whether listener "+t.listener+" accepts the other nodes", why)
+	return nil
+}
+
+// knowsUsers reports whether a failed login is conclusive. An outdated copy of the SCRAM users is so only if the peers
+// agree with it. The other mechanisms depend on services that may be down.
+func (c *checker) knowsUsers(mechanism string, peers []probe) bool {
+	if !strings.HasPrefix(mechanism, "SCRAM-") {
+		return mechanism == "PLAIN"
+	}
+	for range c.Image.ScramCredentials() {
+		return c.UpToDate || slices.ContainsFunc(peers, func(p probe) bool { return p.failedWith(UsersNotLoaded) }) &&
+			!slices.ContainsFunc(peers, func(p probe) bool { return p.failure == nil })
+	}
+	return c.UpToDate
+}
+
+func (c *checker) hasJoined() bool {
+	for range c.Image.Controllers() {
+		return true
+	}
+	for range c.Image.Brokers() {
+		return true
+	}
+	return false
+}
+
+// allowsClusterAction accepts an ACL for any host, because the peers' source addresses are unknown.
+func (c *checker) allowsClusterAction(principal auth.Principal) bool {
+	if c.ACLs == nil {
+		return true
+	}
+	authorizer := auth.NewAuthorizer(auth.Options{Settings: c.ACLs})
+	access.ACLs{Authorizer: authorizer, Settings: c.ACLs, Log: slog.New(slog.DiscardHandler)}.Load(c.Image)
+	hosts := []string{""}
+	for acl := range authorizer.ACLs() {
+		if acl.Type == auth.ClusterType {
+			hosts = append(hosts, acl.Host)
+		}
+	}
+	return slices.ContainsFunc(hosts, func(host string) bool {
+		host, _, _ = strings.Cut(host, "/")
+		ip, _ := netip.ParseAddr(host)
+		caller := auth.Context{Principal: principal, Client: netip.AddrPortFrom(cmp.Or(ip, netip.IPv4Unspecified()), 0)}
+		return authorizer.AllowedQuietly(&caller, auth.ClusterAction, auth.Cluster)
+	})
+}
