@@ -38,6 +38,20 @@ func TestLogProgress(t *testing.T) {
 	}
 }
 
+func TestRawValuesAreEscapedOnATerminal(t *testing.T) {
+	client, cluster := brokerWithTopics(t, 1, "orders")
+	record := &kgo.Record{Topic: "orders", Value: []byte("\x1b]0;x")}
+	if err := client.ProduceSync(t.Context(), record).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	for _, term := range []string{"xterm", "dumb"} {
+		t.Setenv("TERM", term)
+		if got := onPseudoTerminal(t, strings.Fields("log cat --format raw"+cluster)); !strings.Contains(got, `\u001b]0;x`) {
+			t.Errorf("%s: got %q", term, got)
+		}
+	}
+}
+
 // onPseudoTerminal runs a command on a pseudo-terminal and returns all that it wrote.
 func onPseudoTerminal(t *testing.T, args []string) string {
 	t.Helper()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"time"
 
@@ -24,6 +25,26 @@ func (o *options) addWhyClientFlags(c *cobra.Command) {
 	noFiles(c, "bootstrap-server", "timeout")
 }
 
+// connectsAsClient prefers the admin port to the default config file if there is a token, because that port knows more.
+func (o *options) connectsAsClient(c *cobra.Command, dirs []string, q why.Question) bool {
+	switch given := c.Flags().Changed; {
+	case given("bootstrap-server"):
+		return true
+	case len(dirs) > 0 || given("admin") || given("token-file"):
+		return false
+	case given("command-config") || given("timeout"):
+		return true
+	case os.Getenv(cli.TokenVariable) != "" || !visibleToClients(q.Area):
+		return false
+	}
+	_, err := o.clientSettings()
+	return !errors.Is(err, cli.ErrNoAddress)
+}
+
+func visibleToClients(area why.Area) bool {
+	return area != why.Disks && area != why.Lookups && area != why.Controllers
+}
+
 func (o *options) diagnoseAsClient(c *cobra.Command, dirs []string, q why.Question) (*why.Report, error) {
 	f := c.Flags()
 	timeout, _ := f.GetDuration("timeout") // the flag has this type
@@ -33,7 +54,7 @@ func (o *options) diagnoseAsClient(c *cobra.Command, dirs []string, q why.Questi
 			"separate several addresses with commas")
 	case o.config != "" || len(o.set) > 0:
 		return nil, errors.New("--config and --set need a DIR; pass client settings as --command-config")
-	case q.Area == why.Disks || q.Area == why.Lookups || q.Area == why.Controllers:
+	case !visibleToClients(q.Area):
 		return nil, fmt.Errorf("a client cannot check %s: use --admin or DIR instead of --bootstrap-server", q.Area)
 	case timeout <= 0 || timeout > time.Hour:
 		return nil, errors.New("--timeout: specify a positive duration of at most 1h, such as 10s")
