@@ -169,17 +169,21 @@ func TestWebUIAsksTheStoreOnlyForDetails(t *testing.T) {
 		w := startWatchedTiers(t, nil)
 		w.awaitRemote()
 		brokertest.CommitOffset(t, brokertest.Client(t, w.Broker), "g", 2)
-		if n := w.page("", "25 offsets", "of it only remote", "only remote, in 24 segments", `class="block remote"`,
+		if n := w.page("&show=chart", "25 offsets", "of it only remote", "only remote, in 24 segments", `class="block remote"`,
 			"spread evenly", "lags by at least 22", "!deleted unread", "!card error"); n != 0 {
 			t.Errorf("the whole picture took %d requests", n)
 		}
-		if n := w.page(fmt.Sprintf("&from=%d&to=%d", w.ago(23), w.ago(1)), "spread evenly"); n != 0 {
+		if n := w.page(fmt.Sprintf("&show=chart&from=%d&to=%d", w.ago(23), w.ago(1)), "spread evenly"); n != 0 {
 			t.Errorf("a wide span took %d requests", n)
 		}
 		// The time range covers four segments. Each has a manifest and two indexes.
-		if n := w.page(fmt.Sprintf("&from=%d&to=%d", w.ago(12)+60_000, w.ago(9)+60_000), "!spread evenly",
+		if n := w.page(fmt.Sprintf("&show=chart&from=%d&to=%d", w.ago(12)+60_000, w.ago(9)+60_000), "!spread evenly",
 			"!card error"); n == 0 || n > 3*5 {
 			t.Errorf("a narrow span took %d requests", n)
+		}
+		// Nine of the newest records are remote. A segment has a manifest, up to three indexes and a chunk.
+		if n := w.page("", "age 0 h.", "age 9 h.", "!age 10 h.", "!>incomplete<"); n > 9*5 {
+			t.Errorf("the newest records took %d requests", n)
 		}
 		w.page(fmt.Sprintf("&at=%d", w.ago(20)), "It is in remote storage", "!lookup failed")
 		w.page(fmt.Sprintf("&at=%d&show=records", w.ago(2)), "age 2 h.", "age 0 h.", "!age 3 h.", "!skipped")
@@ -196,6 +200,7 @@ func TestWebUIShowsTheLocalPartWhileTheStoreFails(t *testing.T) {
 		w.page(fmt.Sprintf("&from=%d&to=%d", w.ago(3), w.ago(-1)), "drawn without their indexes", "Segment 24:",
 			`class="block remote"`)
 		w.page(fmt.Sprintf("&at=%d&show=records", w.ago(5)), "lookup failed", "remote records were skipped", "age 0 h.")
+		w.page("", "age 0 h.", ">incomplete<")
 	})
 }
 

@@ -91,7 +91,7 @@ func TestWebUIAsksForTokenAndAudits(t *testing.T) {
 	}
 	wantPage(t, b, "/", "", 503)
 	brokertest.Stop(t, b)
-	for text, n := range map[string]int{"records viewed": 2, "client=127.0.0.1 topic=a records=1 offsets=[0:0-0]": 1,
+	for text, n := range map[string]int{"records viewed": 3, "client=127.0.0.1 topic=a records=1 offsets=[0:0-0]": 2,
 		"tail=true": 1, "topsecret": 0} {
 		if strings.Count(log.String(), text) != n || !strings.Contains(log.String(), "wrong admin token") {
 			t.Errorf("want the refusal, and %d times %q:\n%s", n, text, &log)

@@ -8,6 +8,7 @@ import (
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/observe/survey"
 	"tidemark/internal/observe/web"
+	"tidemark/internal/storage/commitlog"
 )
 
 // webSource gives the web UI the partitions and coordinators of a broker that is ready.
@@ -33,6 +34,7 @@ func (s *webSource) Partitions(topic string) (out []web.Partition) {
 			continue
 		default:
 			one.Log = &log.Reader
+			one.OpenTransactions = func() map[int64]int64 { return openTransactions(log, one.HighWatermark) }
 			if tasks != nil && log.Tiered() {
 				one.Task = func() survey.TieringTask { return tasks()[p.ID] }
 			}
@@ -71,18 +73,31 @@ func (s *webSource) Transaction(ctx context.Context, at web.Partition) (oldest *
 		return nil
 	}
 	log, err := p.Log()
-	if err != nil || log == nil || log.LastStableOffset(at.HighWatermark) == at.HighWatermark {
+	if err != nil || log == nil {
 		return nil
 	}
-	for _, e := range log.ActiveProducers() {
-		if first := e.CurrentTxnFirstOffset; first >= 0 && (oldest == nil || first < oldest.FirstOffset) {
-			oldest = &web.Transaction{ProducerID: e.ProducerID, FirstOffset: first}
+	for producer, first := range openTransactions(log, at.HighWatermark) {
+		if oldest == nil || first < oldest.FirstOffset {
+			oldest = &web.Transaction{ProducerID: producer, FirstOffset: first}
 		}
 	}
 	if oldest != nil {
 		oldest.ID = s.transactionalID(ctx, oldest.ProducerID)
 	}
 	return oldest
+}
+
+func openTransactions(log *commitlog.Log, highWatermark int64) map[int64]int64 {
+	if log.LastStableOffset(highWatermark) == highWatermark {
+		return nil
+	}
+	firstOffsets := map[int64]int64{}
+	for _, e := range log.ActiveProducers() {
+		if e.CurrentTxnFirstOffset >= 0 {
+			firstOffsets[e.ProducerID] = e.CurrentTxnFirstOffset
+		}
+	}
+	return firstOffsets
 }
 
 func (s *webSource) transactionalID(ctx context.Context, producerID int64) string {

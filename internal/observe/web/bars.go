@@ -39,7 +39,7 @@ func (v *view) scaleBars() (bars []bar, grid []gridLine) {
 			Bytes: strings.Replace(size(bytes/(i+1)), ".0", "", 1)})
 	}
 	for _, b := range v.bars {
-		bars = append(bars, bar{From: b.From, Time: v.format(max(b.From, 0), layoutOf(v.step)),
+		bars = append(bars, bar{From: b.From, Time: v.formatUnambiguous(max(b.From, 0), layoutOf(v.step)),
 			Offsets: newMeasure(b.Offsets, offsets, numFmt.Number), Bytes: newMeasure(b.Bytes, bytes, size),
 			Chosen: b.From <= v.at && v.at < b.To})
 	}

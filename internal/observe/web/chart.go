@@ -40,8 +40,8 @@ type tick struct {
 }
 
 func (v *view) chart(r consumerState) *chart {
-	from, to := v.window()
-	c := &chart{InReport: v.inReport(), Exact: v.exact, Step: v.step, Zone: v.format(max(from, 0), "MST"), End: to,
+	_, to := v.window()
+	c := &chart{InReport: v.inReport(), Exact: v.exact, Step: v.step, Zone: v.zoneAbbreviations(), End: to,
 		Address: v.chartURL(), Annotations: v.annotations(r), Marks: v.marks(), Ticks: v.ticks(),
 		SegmentRows: v.segmentRows(), Partitions: len(v.shown), Remote: v.RemoteBytes > 0, Accuracy: v.accuracy()}
 	c.Bars, c.Grid = v.scaleBars()

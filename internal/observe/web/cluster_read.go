@@ -62,9 +62,12 @@ func (w *replicaLocator) gather(ctx context.Context, q recordsRequest) clusterRe
 			}
 		}
 		g.addTotals(a)
-		if q.Show == showTail {
-			g.takeNewest(a.Rows)
-		} else {
+		switch {
+		case q.Newest:
+			g.keepNewest(a.Rows)
+		case q.Show == showTail:
+			g.takeLast(a.Rows)
+		default:
 			g.take(a.Rows, q.Rows)
 		}
 	}

@@ -8,8 +8,9 @@
 // The console (console.go) reads no logs. Each of its views is built from one survey, so any node can show it. Findings
 // that need the logs are computed in the background (diagnosis.go).
 //
-// The server draws everything, and the URL holds the whole state of a view. The script adds only dragging, arrow
-// keys, the live tail, and the requests that continue a search (search.go). Nothing is prepared before the first visit.
+// The server draws everything, and the URL holds the whole state of a view. The script adds only the browser's
+// time zone, dragging, arrow keys, the live tail, and the requests that continue a search (search.go). Nothing is
+// prepared before the first visit.
 //
 // The node that serves a topic's page need not have its logs. It locates the replicas (replica_locator.go), adds up
 // what one replica of each partition reports (cluster_chart.go, topic_part.go), takes the lags from a survey, and

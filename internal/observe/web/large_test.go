@@ -72,9 +72,9 @@ func TestBarsReadNoLog(t *testing.T) {
 	}
 	var r reads
 	s := r.site(t, sparseLog(t, segments, 16))
-	visit(t, s, "topic=t", 200, size(int64(segments)*100_000_000), `unverified" title`, `-block verified`)
+	visit(t, s, "topic=t&show=chart", 200, size(int64(segments)*100_000_000), `unverified" title`, `-block verified`)
 	r.index.Store(0)
-	visit(t, s, "topic=t", 200)
+	visit(t, s, "topic=t&show=chart", 200)
 	if r.log.Load() != 0 || r.index.Load() == 0 || r.index.Load() > 3*maxBars {
 		t.Errorf("%d reads of logs; %d of indexes on the second visit", r.log.Load(), r.index.Load())
 	}
@@ -86,14 +86,14 @@ func cpuMs(b *testing.B) float64 {
 	return float64(u.Utime.Nano()+u.Stime.Nano()) / 1e6
 }
 
-// BenchmarkTerabyte draws the whole page of 1 TB in 10 000 segments.
+// BenchmarkTerabyte draws the chart and the panels of 1 TB in 10 000 segments.
 func BenchmarkTerabyte(b *testing.B) {
 	dir := sparseLog(b, 10_000, *indexEntries)
 	for _, which := range []string{"first", "second"} {
 		b.Run(which, func(b *testing.B) {
 			var r reads
 			s := r.site(b, dir)
-			page, cpu := visit(b, s, "topic=t", 200), 0.0
+			page, cpu := visit(b, s, "topic=t&show=chart", 200), 0.0
 			r.index.Store(0)
 			for b.Loop() {
 				if which == "first" {

@@ -1,6 +1,9 @@
 package web
 
-import "net/url"
+import (
+	"net/url"
+	"strings"
+)
 
 // tab is a link in a navigation bar.
 type tab struct {
@@ -9,7 +12,7 @@ type tab struct {
 }
 
 // navigation returns the links in the page header.
-func (p sitePage) navigation() []tab {
+func (v *view) navigation(p sitePage) []tab {
 	current := "none"
 	if p.Console != nil {
 		current = p.Console.section
@@ -18,10 +21,12 @@ func (p sitePage) navigation() []tab {
 	} else if p.Search != nil {
 		current = viewSearch
 	}
-	to := func(text, name string) tab { return tab{text, "?view=" + name, name == current} }
-	return []tab{{"Overview", "./", current == ""}, to("Nodes", viewNodes), to("Topics", viewTopics),
+	to := func(text, name string) tab { return tab{text, v.pageURL("view", name), name == current} }
+	return []tab{{"Overview", v.homeURL(), current == ""}, to("Nodes", viewNodes), to("Topics", viewTopics),
 		to("Groups", viewGroups), to("Search", viewSearch)}
 }
+
+func (v *view) homeURL() string { return "./" + strings.TrimSuffix(v.pageURL(), "?") }
 
 // topicTabs returns nil in a static report.
 func (v *view) topicTabs(small bool) []tab {

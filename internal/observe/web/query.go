@@ -19,11 +19,12 @@ import (
 // unset is the value of a number or time that the URL omits.
 const unset = -1
 
-// The values of the parameter "show".
+// The values of the parameter "show". Without it, a page lists the newest records.
 const (
 	showRecords = "records"
 	showRecord  = "record" // a single record in detail
 	showBar     = "bar"    // the records in the bar that contains the selected time "at"
+	showChart   = "chart"  // no records
 	showTail    = "tail"
 	showSearch  = "search"
 )
@@ -42,7 +43,8 @@ type query struct {
 	gaps              int64 // number of unreadable parts that earlier pages skipped
 	exact             bool
 	now               time.Time // in the selected time zone
-	warnings          []string  // warnings about ambiguous or ignored parameters
+	rejectedZone      string
+	warnings          []string // warnings about ambiguous or ignored parameters
 }
 
 const (
@@ -66,12 +68,8 @@ func parseQuery(values url.Values, now time.Time) (q query, err error) {
 		}
 	}
 	q.checkParameters()
-	if name := values.Get("zone"); strings.TrimSpace(name) != "" {
-		zone, err := human.ParseZone(zoneWithoutPlus.ReplaceAllString(name, "$1+$2"), now, q.warnOf("zone"))
-		if err != nil {
-			return q, err
-		}
-		q.now = now.In(zone)
+	if err := q.parseZone(); err != nil {
+		return q, err
 	}
 	q.terms = terms{Key: values.Get("key"), Text: values.Get("text"), Regexp: values.Has("regexp"),
 		KeyEquals: values.Get("key-equals"), KeyFormat: values.Get("key-format")}
@@ -87,7 +85,7 @@ func parseQuery(values url.Values, now time.Time) (q query, err error) {
 		q.warnOfIgnored("a search", "at", "offset")
 		q.show, q.at, q.offset = showSearch, unset, unset
 	}
-	if q.show == "" && (q.at != unset || q.offset != unset) {
+	if q.show == "" && (q.at != unset || q.offset != unset || q.to != unset) {
 		q.show = showRecords
 	}
 	return q, err
@@ -172,8 +170,8 @@ func (q *query) checkParameters() {
 // keptKeys are the parameters that define the chart. Links within a topic's page preserve them.
 var keptKeys = []string{"topic", "partition", "from", "to", "zone", "exact", "node"}
 
-// chartURL returns the URL of the same chart without records, after applying changes, which are key-value pairs. An
-// empty value removes its key. It returns "" in a static report.
+// chartURL returns the URL of the same chart without a selection of records, after applying changes, which are
+// key-value pairs. An empty value removes its key. It returns "" in a static report.
 func (v *view) chartURL(changes ...string) string {
 	if v.inReport() {
 		return ""

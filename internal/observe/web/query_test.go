@@ -68,3 +68,10 @@ func TestSearchFindsWhatOtherToolsPrint(t *testing.T) {
 	}
 	visit(t, s, html.UnescapeString(link[1]), 200, ">#b<", "-Search for those")
 }
+
+func TestSearchFindsEscapedJSON(t *testing.T) {
+	log := newLog(t, 0)
+	add(t, log, "", `{"a": "`+strings.Repeat(`\u00e4`, 50)+`", "name": "Zo\u00EB"}`)
+	visit(t, nodeOf(&log.Reader).site(), "topic=t&text="+url.QueryEscape(`"name": "Zoë"`), 200, "found further on",
+		"Zoë&#34;}</bdi>")
+}

@@ -36,6 +36,8 @@ type recordsRequest struct {
 	Terms  terms
 	Rows   int   // maximum number of rows to return
 	Bytes  int64 // limits the work in each partition
+	// Newest, with showTail, asks for findNewest. An older broker ignores it, and reads the last offsets instead.
+	Newest bool `json:",omitempty"`
 }
 
 type recordsResponse struct {
@@ -78,8 +80,8 @@ func (resp *recordsResponse) take(rows []row, room int) {
 	}
 }
 
-// takeNewest merges rows by time, and drops the oldest ones that do not fit.
-func (resp *recordsResponse) takeNewest(rows []row) {
+// takeLast merges rows by time, and drops the oldest ones that do not fit.
+func (resp *recordsResponse) takeLast(rows []row) {
 	resp.Rows = merge(resp.Rows, rows)
 	resp.Rows = resp.Rows[max(len(resp.Rows)-pageRecords, 0):]
 }
@@ -106,6 +108,7 @@ type recordReader struct {
 
 	downloads *bucket.Meter // measures this step's downloads from object storage
 	timer     matchTimer
+	open      map[int64]int64 // see [Partition.OpenTransactions]; for the partition that is being read
 }
 
 // matchTimer enforces matchTime. It starts at the first check, so a search for plain text never reads the clock.
@@ -149,7 +152,11 @@ func (s *Site) handleRecords(ctx context.Context, q recordsRequest) (recordsResp
 		work = s.withSearchSlot
 	}
 	err := work(ctx, func(ctx context.Context) error {
-		r.step(ctx, s.o.Source.Partitions(q.Topic))
+		if partitions := s.o.Source.Partitions(q.Topic); q.Newest {
+			r.findNewest(ctx, partitions)
+		} else {
+			r.step(ctx, partitions)
+		}
 		return ctx.Err()
 	})
 	if err != nil {
@@ -164,11 +171,12 @@ func (s *Site) handleRecords(ctx context.Context, q recordsRequest) (recordsResp
 // audit logs the records that are sent to another node, which audits the whole view. A live tail is logged once.
 func (r *recordReader) audit(log Audit) {
 	attrs := []any{"through", r.Visitor.Node, "topic", r.Topic}
-	if r.Show != showTail && len(r.result.Rows) > 0 {
+	live := r.Show == showTail && !r.Newest
+	if !live && len(r.result.Rows) > 0 {
 		log(r.Visitor.Address, append(attrs, auditRows(r.result.Rows, r.Show)...)...)
 	}
 	for id := range r.result.Cursors {
-		if r.Show == showTail && r.Starts[id] < 0 {
+		if live && r.Starts[id] < 0 {
 			log(r.Visitor.Address, append(attrs, "tail", true)...)
 			return
 		}
@@ -196,7 +204,7 @@ func (r *recordReader) step(ctx context.Context, partitions []Partition) {
 			at.Problem = fmt.Sprintf("%s: %v", p.name(), err)
 		}
 		if r.result.Cursors[p.ID] = at; r.Show == showTail {
-			r.result.takeNewest(rows)
+			r.result.takeLast(rows)
 		} else {
 			r.result.take(rows, r.Rows)
 		}
@@ -211,6 +219,7 @@ func (r *recordReader) readForward(ctx context.Context, p Partition, at *partiti
 			return nil, err
 		}
 	}
+	r.noteOpenTransactions(p)
 	s := r.newSearch(at.Next, at.End)
 	if ctx.Err() == nil {
 		err = s.Run(ctx, p.Log, func(b *commitlog.Batch, found *record.Record) bool {
@@ -282,7 +291,7 @@ func (r *recordReader) extent(p Partition) (near, far int64) {
 	return near, far
 }
 
-func (r *recordReader) readNewest(ctx context.Context, p Partition, at *partitionCursor) (rows []row, err error) {
+func (r *recordReader) readLast(ctx context.Context, p Partition, at *partitionCursor) (rows []row, err error) {
 	scan := timeline.Scan{From: max(at.Next, at.Start, at.End-pageRecords), To: at.End,
 		Isolation: commitlog.ReadCommitted}
 	scan.Memory, at.Next = r.memory, at.End

@@ -20,6 +20,8 @@ const earlierGaps = "Earlier pages skipped parts that could not be read."
 type recordList struct {
 	Tail     string // URL of the live tail; if set, Rows holds the latest records, newest first
 	From, To string // the time range that the rows are limited to; either may be empty
+	Newest   bool   // Rows comes from newestList
+	Zone     string
 	Search   *searchState
 	Remark   string
 	Problems []string
@@ -30,15 +32,18 @@ type recordList struct {
 // recordList reads records from the brokers that have the selected partitions. bar is the time range of the selected
 // chart bar, or nil.
 func (v *view) recordList(ctx context.Context, locator *replicaLocator, bar *timeline.TimeRange) *recordList {
+	if v.show == "" {
+		return v.newestList(ctx, locator)
+	}
 	if v.show == showTail {
 		event := (&tail{view: v}).advance(ctx, locator)
-		return &recordList{Tail: "tail" + v.chartURL(), Rows: event.Rows, Problems: event.Problems}
+		return &recordList{Tail: "tail" + v.chartURL(), Rows: event.Rows, Problems: event.Problems, Zone: v.zoneName()}
 	}
 	allowed, cancel := context.WithTimeout(ctx, stepTime)
 	defer cancel()
 	l := v.listRecords(ctx, locator, cmp.Or(bar, v.span()), listLimits{pageRecords, listBytes, allowed})
 	list := &recordList{Rows: v.present(l.Rows), Problems: l.clusterRead.problems(), Later: l.nextPageLink(),
-		Remark: l.offsetRemark()}
+		Remark: l.offsetRemark(), Zone: v.zoneName()}
 	list.From, list.To = v.formatSpan(l.span)
 	if v.gaps > 0 {
 		list.Problems = append(list.Problems, earlierGaps)
@@ -50,17 +55,17 @@ func (v *view) recordList(ctx context.Context, locator *replicaLocator, bar *tim
 func (v *view) present(rows []row) []row {
 	for i := range rows {
 		r := &rows[i]
-		r.Address, r.Time = v.recordsURL(r.Partition, r.Offset, showRecord), v.format(r.Timestamp, toMilli)
+		r.Address, r.Time = v.recordsURL(r.Partition, r.Offset, showRecord), v.formatUnambiguous(r.Timestamp, toMilli)
 	}
 	return rows
 }
 
 func (v *view) formatSpan(span *timeline.TimeRange) (from, to string) {
 	if span != nil && span.Earliest > 0 {
-		from = v.format(span.Earliest, toFraction)
+		from = v.formatUnambiguous(span.Earliest, toFraction)
 	}
 	if span != nil && span.Latest != math.MaxInt64 {
-		to = v.format(span.Latest+1, toFraction)
+		to = v.formatUnambiguous(span.Latest+1, toFraction)
 	}
 	return from, to
 }

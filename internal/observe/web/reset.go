@@ -13,6 +13,7 @@ import (
 // resetPanel shows the command that resets a group's offsets to the selected time. The web UI itself changes nothing.
 type resetPanel struct {
 	Kept    []parameter
+	Open    bool // the user has submitted the form
 	Moment  string
 	Group   string
 	Groups  []string      // groups that read the topic
@@ -22,7 +23,7 @@ type resetPanel struct {
 
 func (v *view) resetPanel(image *metadata.Image, c *consumersPanel) *resetPanel {
 	r := &resetPanel{Kept: append(v.parameters(append([]string{"show"}, keptKeys...)...), parameter{"at", itoa(v.at)}),
-		Moment: v.format(v.at, toFraction+" MST"), Group: v.values.Get("reset")}
+		Moment: v.format(v.at, toFraction+" MST"), Group: v.values.Get("reset"), Open: v.values.Has("reset")}
 	if c != nil {
 		for _, g := range c.Groups {
 			if g.ID != "" && printable.Line(g.ID) == g.ID {

@@ -36,6 +36,7 @@ type row struct {
 	ProducerID int64
 
 	Aborted     bool
+	Uncommitted bool `json:",omitempty"` // its transaction is open
 	Key, Value  field
 	Headers     []header
 	MoreHeaders int64
@@ -57,6 +58,13 @@ type field struct {
 	Found     string // excerpt around a search match beyond the end of Text
 }
 
+// noteOpenTransactions must precede the read, or a transaction that is aborted meanwhile would look committed.
+func (r *recordReader) noteOpenTransactions(p Partition) {
+	if r.open = nil; p.OpenTransactions != nil {
+		r.open = p.OpenTransactions()
+	}
+}
+
 func (r *recordReader) newRow(partition int32, one timeline.Record) row {
 	out := row{Partition: partition, Offset: one.Offset, Timestamp: one.Timestamp}
 	if one.Batch.IsControl() {
@@ -64,7 +72,8 @@ func (r *recordReader) newRow(partition int32, one timeline.Record) row {
 		out.Marker, out.ProducerID = strings.ToLower(kind.String()), one.Batch.ProducerID
 		return out
 	}
-	out.Aborted = one.Aborted
+	first, open := r.open[one.Batch.ProducerID]
+	out.Aborted, out.Uncommitted = one.Aborted, open && one.Offset >= first && !one.Aborted
 	out.Key, out.Value = r.decode(one, schemas.KeyHeader, one.Key), r.decode(one, schemas.ValueHeader, one.Value)
 	out.Headers = firstHeaders(one.Headers, r.fieldBytes())
 	out.MoreHeaders = int64(len(one.Headers) - len(out.Headers))

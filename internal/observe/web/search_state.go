@@ -46,7 +46,8 @@ func (s *search) results() *recordList {
 	state.StoredKeys = s.terms.KeyEquals != "" && s.terms.KeyFormat == keyText &&
 		s.site.o.Image().Topic(schemas.Topic) != nil
 	s.measureProgress(state)
-	list := &recordList{Search: state, Rows: s.result.Rows, Problems: s.notes, Later: s.nextLink(state.searchTotals)}
+	list := &recordList{Search: state, Rows: s.result.Rows, Problems: s.notes, Later: s.nextLink(state.searchTotals),
+		Zone: s.zoneName()}
 	list.From, list.To = s.formatSpan(s.span())
 	return list
 }

@@ -158,6 +158,7 @@ type sitePage struct {
 	Search  *searchPage
 	Failure error
 
+	Home     string
 	Warnings []string
 }
 
@@ -191,9 +192,9 @@ func (s *Site) fail(w http.ResponseWriter, v *view, status int, err error) {
 }
 
 func (s *Site) respond(w http.ResponseWriter, v *view, status int, title string, page sitePage) {
-	page.Warnings = v.warnings
-	text, err := siteTemplates.Render(Document{Title: title, Home: "./", Subject: s.o.Subject, Main: page,
-		Navigation: page.navigation()})
+	page.Home, page.Warnings = v.homeURL(), v.warnings
+	text, err := siteTemplates.Render(Document{Title: title, Home: page.Home, Subject: s.o.Subject, Main: page,
+		Navigation: v.navigation(page), Zone: v.zoneForm()})
 	if err != nil {
 		http.Error(w, "the page cannot be rendered: "+err.Error(), http.StatusInternalServerError)
 		return

@@ -37,6 +37,7 @@ type node struct {
 	positions []Position
 	open      *Transaction
 
+	openOffsets  map[int64]int64
 	onlyTidemark bool
 }
 
@@ -64,7 +65,7 @@ func (s surveyed) Survey(ctx context.Context, _ string) *survey.Cluster {
 func (n *node) Partitions(topic string) (all []Partition) {
 	for i, log := range n.logs[topic] {
 		p := Partition{Topic: topic, ID: int32(i), Log: log, Offline: errors.New("its disk failed"),
-			OnlyTidemark: n.onlyTidemark}
+			OnlyTidemark: n.onlyTidemark, OpenTransactions: func() map[int64]int64 { return n.openOffsets }}
 		if log != nil {
 			p.Offline, p.HighWatermark = nil, log.EndOffset()
 		}

@@ -51,7 +51,7 @@ func (s *Site) assemble(ctx context.Context, v *view, locator *replicaLocator) (
 		if page.Records, searchStatus = s.searchFromForm(ctx, v, page.Find); searchStatus != http.StatusOK {
 			status = searchStatus
 		}
-	} else if v.show != "" {
+	} else if v.show != showChart && (v.show != "" || page.Heading.Offsets > 0) {
 		page.Records = v.recordList(ctx, locator, p.Bar)
 		s.o.Audit(v.visitor.Address, append([]any{"topic", v.topic}, auditRows(page.Records.Rows, v.show)...)...)
 	}

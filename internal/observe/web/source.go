@@ -42,6 +42,8 @@ type Partition struct {
 	IndexCache *index.Cache
 	// RetentionNote qualifies what the page says about retention.
 	RetentionNote string
+	// OpenTransactions returns the first offset of each open transaction, by producer id. It is nil for a [StaticReport].
+	OpenTransactions func() map[int64]int64
 	// Task returns the upload state, which only a leader knows. It is nil for a log that is not tiered.
 	Task func() survey.TieringTask
 

@@ -42,7 +42,8 @@ type Document struct {
 	Style   template.CSS // appended to the common style sheet
 	Main    any          // data for the template "main"
 
-	Navigation []tab // empty in a static report
+	Navigation []tab     // empty in a static report
+	Zone       *zoneForm // nil in a static report
 }
 
 // Templates renders the structs of a page as HTML. Every printed value is escaped, so that it can neither inject markup

@@ -95,7 +95,7 @@ func (v *view) hasMetadataOnly(p *loadedPartition) bool {
 func (r *recordReader) readTiers(ctx, store context.Context, p Partition, at *partitionCursor) ([]row, error) {
 	read, from, local := r.readForward, at.Next, p.Log.LocalStartOffset()
 	if r.Show == showTail {
-		read, from = r.readNewest, max(from, at.End-pageRecords)
+		read, from = r.readLast, max(from, at.End-pageRecords)
 	}
 	if at.Start >= local || from >= local && r.Show == showTail {
 		return read(ctx, p, at)

@@ -5,12 +5,13 @@ const { chromium } = require("playwright-core");
 
 const [mode, site, ...rest] = process.argv.slice(2);
 const patience = 180_000;
-const narrow = { viewport: { width: 500, height: 900 } };
+const narrow = { viewport: { width: 390, height: 900 } };
 let browser;
 
 // check runs a case in a new profile. A script error or a violation of the content security policy fails it too.
 async function check(name, options, run) {
-  const context = await browser.newContext({ viewport: { width: 1200, height: 800 }, baseURL: site, ...options });
+  const context = await browser.newContext({ viewport: { width: 1200, height: 800 }, baseURL: site,
+    timezoneId: "Europe/Berlin", ...options });
   context.setDefaultTimeout(patience);
   const page = await context.newPage();
   const errors = [];
@@ -31,6 +32,19 @@ async function check(name, options, run) {
 
 async function picture(page, name, fullPage = true) {
   if (process.env.SCREENSHOTS) await page.screenshot({ path: `${process.env.SCREENSHOTS}/${name}.png`, fullPage });
+}
+
+// visit waits until the script has put the time zone in the URL.
+async function visit(page, address) {
+  await page.goto(address, { waitUntil: "commit" });
+  await page.waitForURL(/zone=./);
+}
+
+async function showsRecordsOnScreen(page) {
+  await page.waitForFunction(() => {
+    const { top, bottom } = document.querySelector("#records tbody tr").getBoundingClientRect();
+    return top >= 0 && bottom <= innerHeight;
+  });
 }
 
 const parameter = (page, key) => new URL(page.url()).searchParams.get(key);
@@ -81,7 +95,7 @@ async function switchesToBytes(card) {
 }
 
 async function mouse(page) {
-  await page.goto("/");
+  await visit(page, "/");
   // The diagnosis runs in the background, and a busy broker may run out of time for it.
   for (const end = Date.now() + patience; !(await page.locator(".attention", { hasText: "sensors" }).count()); ) {
     assert.ok(Date.now() < end, "the front page does not mention the record in the future");
@@ -92,6 +106,7 @@ async function mouse(page) {
   await page.locator(".map a", { hasText: "orders" }).click();
   await page.waitForURL(/topic=orders/);
   await showsOrders(page.locator(".chart"));
+  assert.equal(await page.locator(".time + #records tbody tr").count(), 10);
   await picture(page, "topic");
   await switchesToBytes(page.locator(".time"));
 
@@ -111,7 +126,11 @@ async function mouse(page) {
   await bar(page, 15).click();
   await page.waitForURL(/at=/);
   assert.equal(parameter(page, "at"), moment);
-  assert.equal(await page.locator(".walk [aria-current]").count(), 4);
+  await showsRecordsOnScreen(page);
+  await picture(page, "bar", false);
+  assert.equal(await page.locator(".walk:visible, #reset form:visible").count(), 0);
+  await page.locator("#walk summary").click();
+  assert.equal(await page.locator(".walk [aria-current]:visible").count(), 4);
   await picture(page, "walk");
 }
 
@@ -121,11 +140,11 @@ async function keyboard(page) {
   };
   const tabToBars = async () => {
     for (let tabs = 0; (await page.locator(".bars i:focus").count()) === 0; tabs++) {
-      assert.ok(tabs < 23, "Tab does not reach the bars");
+      assert.ok(tabs < 24, "Tab does not reach the bars");
       await press("Tab");
     }
   };
-  await page.goto("/?topic=orders&partition=0");
+  await visit(page, "/?topic=orders&partition=0");
   const named = page.getByRole("toolbar").getByRole("button", { name: /offsets/ });
   assert.equal(await named.count(), await page.locator(".bars i").count());
   const span = [await startOf(page, 1), await startOf(page, 4)];
@@ -139,12 +158,37 @@ async function keyboard(page) {
   await press("Enter");
   await page.waitForURL(/at=/);
   assert.equal(parameter(page, "at"), span[0]);
+  await showsRecordsOnScreen(page);
+}
+
+async function searchesInLocalTime(page) {
+  const local = (hours) => page.evaluate((ms) => new Date(ms).toLocaleString("sv"), Date.now() + hours * 3600_000);
+  await visit(page, `/?${new URLSearchParams({ view: "search", text: "Zoë", from: await local(-1), to: await local(1) })}`);
+  await page.locator("#records", { hasText: /is complete.*found\s+1 record/s }).waitFor();
+}
+
+async function timeZone(page) {
+  await searchesInLocalTime(page);
+  assert.equal(parameter(page, "zone"), "Australia/Darwin");
+  await page.locator("header").getByText("Times in Australia/Darwin").click();
+  await page.getByLabel("Show times in").fill("UTC");
+  await picture(page, "zone", false);
+  await page.getByRole("button", { name: "Change" }).click();
+  await page.locator("#records", { hasText: /Times in UTC.*is complete.*found\s+0 records/s }).waitFor();
+  await page.getByRole("link", { name: "Nodes" }).click();
+  await page.waitForURL(/view=nodes&zone=UTC/);
+  await visit(page, "/?topic=orders&at=2026-07-01+12:00#reset");
+  assert.match(await page.locator("#reset").innerText(), /2026-07-01T12:00:00.000\+09:30/);
+
+  await page.addInitScript(() => (Intl.DateTimeFormat.prototype.resolvedOptions = () => ({ timeZone: "New/Zone" })));
+  await page.goto("/?view=search", { waitUntil: "commit" });
+  await page.locator("header").getByText("Times in UTC+09:30").waitFor();
 }
 
 async function narrowAndDark(page) {
   const views = { front: "", walk: "topic=orders&at=3h+ago", disorder: "topic=sensors" };
   for (const [name, query] of Object.entries(views)) {
-    await page.goto(`/?${query}`);
+    await visit(page, `/?${query}`);
     await picture(page, `narrow-${name}`);
     assert.ok((await overflow(page)) <= 0, `${name} scrolls sideways`);
   }
@@ -152,11 +196,16 @@ async function narrowAndDark(page) {
   assert.ok((await page.getByRole("img", { name: /do not increase|go backwards/ }).count()) > 0);
   const red = (key) => page.evaluate((key) => Number(getComputedStyle(document.body)[key].match(/\d+/)[0]), key);
   assert.ok((await red("backgroundColor")) < 50 && (await red("color")) > 200);
+  await bar(page, 5).click();
+  await page.waitForURL(/show=bar/);
+  await showsRecordsOnScreen(page);
+  await picture(page, "narrow-bar", false);
 }
 
 async function withoutScript(page) {
   await page.goto("/?topic=mails");
   await picture(page, "no-script");
+  assert.match(await page.locator("header").innerText(), /Times in .*, the node’s time zone/);
   await page.goto("/?topic=orders");
   await page.getByLabel("From", { exact: true }).fill("5h ago");
   await page.getByLabel("From", { exact: true }).press("Enter");
@@ -195,7 +244,7 @@ async function tail(page) {
   const produce = (value) => fetch(`${rest[0]}?${new URLSearchParams({ value })}`);
   const status = (text) => page.getByRole("status").filter({ hasText: text }).waitFor();
   const newest = (text) => page.locator("#records tbody tr:first-child", { hasText: text }).waitFor();
-  await page.goto("/");
+  await visit(page, "/");
   await page.getByRole("link", { name: "mails", exact: true }).click();
   await page.getByRole("link", { name: "Live" }).click();
   await status("Live");
@@ -220,7 +269,7 @@ async function search(page) {
   const column = (n) => card.locator(`td:nth-child(${n})`).allTextContents();
   let respond = () => {}; // leaves the request pending
   await page.route((url) => url.pathname === "/search", (route) => respond(route));
-  await page.goto("/?view=search&zone=UTC");
+  await visit(page, "/?view=search&zone=UTC");
   await page.getByLabel("Exact key").fill(key);
   await Promise.all([page.waitForRequest(/\/search\?/), click("Search")]);
   await picture(page, "search-running", false);
@@ -250,19 +299,21 @@ async function search(page) {
   await picture(page, "narrow-search", false);
   assert.ok((await overflow(page)) <= 0, "the search scrolls sideways");
 
-  await page.goto("/?topic=orders&key=customer");
+  await visit(page, "/?topic=orders&key=customer");
   await shows(/many matches.*The search is not complete/s);
 }
 
 async function readOnly(page) {
-  await page.goto("/?topic=orders&partition=0");
+  await visit(page, "/?topic=orders&partition=0");
   await picture(page, "read-only");
   await showsOrders(page.locator(".chart"));
   assert.match(await page.locator("header").innerText(), /read-only/);
-  await page.goto("/?view=search&key=vip");
+  await visit(page, "/?view=search&key=vip");
   await page.getByText("The search is complete").waitFor();
-  await page.goto("/?topic=orders&show=tail");
+  await visit(page, "/?topic=orders&show=tail");
   await page.getByRole("status").filter({ hasText: "Live" }).waitFor();
+  await page.goto(site.replace("https:", "http:"));
+  await page.getByText(`open ${site}`).waitFor();
 }
 
 async function report(page) {
@@ -302,20 +353,22 @@ async function damagedReport(page) {
 (async () => {
   browser = await chromium.launch({ executablePath: process.env.CHROMIUM, timeout: patience,
     args: ["--disable-gpu", "--disable-quic", "--disable-background-networking", "--disable-component-update",
-      "--disable-sync", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"] });
+      "--disable-sync", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+      `--ignore-certificate-errors-spki-list=${process.env.TRUSTED_KEY ?? ""}`] });
   if (mode === "running") {
     await check("mouse", {}, mouse);
     await check("keyboard", {}, keyboard);
-    await check("500 px in dark mode", { ...narrow, colorScheme: "dark" }, narrowAndDark);
+    await check("390 px in dark mode", { ...narrow, colorScheme: "dark" }, narrowAndDark);
     await check("without JavaScript", { javaScriptEnabled: false }, withoutScript);
-    await check("console, at 500 px without JavaScript", { ...narrow, javaScriptEnabled: false }, consoleWithoutScript);
+    await check("console, at 390 px without JavaScript", { ...narrow, javaScriptEnabled: false }, consoleWithoutScript);
+    await check("time zone", { timezoneId: "Australia/Darwin" }, timeZone);
     await check("search", {}, search);
     await check("live tail", {}, tail);
   } else if (mode === "damaged") {
     await check("report of damage", {}, damagedReport);
   } else {
     const httpCredentials = { username: "ann", password: rest[0] };
-    await check("read-only, with the token", { httpCredentials, colorScheme: "dark" }, readOnly);
+    await check("read-only, with TLS and the token", { httpCredentials, colorScheme: "dark" }, readOnly);
     await check("report", {}, report);
   }
   await browser.close();

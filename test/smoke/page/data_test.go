@@ -69,6 +69,9 @@ func fill(t *testing.T, addr string) string {
 		if topic == "sensors" {
 			records[4000].Timestamp, records[1200].Timestamp = now.AddDate(1, 0, 0), records[1500].Timestamp
 		}
+		if topic == "mails" {
+			records = append(records, &kgo.Record{Topic: topic, Timestamp: now, Value: []byte(`{"to": "Zo\u00eb"}`)})
+		}
 		for i := 0; i < len(records); i += 50 {
 			records[i].Key = []byte("<u>vip</u>")
 		}

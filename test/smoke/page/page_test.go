@@ -4,6 +4,8 @@
 package page
 
 import (
+	"crypto/sha256"
+	"encoding/base64"
 	"errors"
 	"flag"
 	"fmt"
@@ -19,6 +21,7 @@ import (
 	"tidemark/internal/broker"
 	"tidemark/internal/observe/htmlreport"
 	"tidemark/internal/offline/target"
+	"tidemark/test/harness/certs"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/node"
@@ -40,10 +43,16 @@ func TestInChromium(t *testing.T) {
 
 	tokenFile := filepath.Join(scratch, "token")
 	must.Succeed(t, os.WriteFile(tokenFile, []byte(token), 0o600))
-	dead := node.Start(t, node.InProcess{Configure: func(o *broker.Options) { o.ReadOnly = []string{dir} }},
-		map[string]string{"tidemark.admin.token.file": tokenFile})
-	waitForGroups(t, "http://:"+token+"@"+dead.AdminAddr+"/?topic=orders")
-	browse(t, modules, "stopped", "http://"+dead.AdminAddr, token, report(t, dir))
+	ca := certs.NewCA(t)
+	own := ca.Issue(t, "broker")
+	publicKey := sha256.Sum256(own.RawSubjectPublicKeyInfo)
+	t.Setenv("TRUSTED_KEY", base64.StdEncoding.EncodeToString(publicKey[:]))
+	dead := node.New(t, node.InProcess{Configure: func(o *broker.Options) { o.ReadOnly = []string{dir} }},
+		map[string]string{"tidemark.admin.token.file": tokenFile}, ca.Settings(t, certs.PEM, own))
+	dead.Settings["tidemark.admin.listener"] = "https://" + dead.AdminAddr
+	dead.Start(t)
+	waitForGroups(t, ca, "https://:"+token+"@"+dead.AdminAddr+"/?topic=orders")
+	browse(t, modules, "stopped", "https://"+dead.AdminAddr, token, report(t, dir))
 }
 
 func installDriver(t *testing.T) string {
@@ -74,9 +83,10 @@ func browse(t *testing.T, modules string, args ...string) {
 	}
 }
 
-func waitForGroups(t *testing.T, address string) {
+func waitForGroups(t *testing.T, ca *certs.Certificate, address string) {
+	client := http.Client{Transport: &http.Transport{TLSClientConfig: ca.ClientConfig(nil)}}
 	eventually.NoError(t, func() error {
-		response, err := http.Get(address)
+		response, err := client.Get(address)
 		must.Succeed(t, err)
 		page, err := io.ReadAll(response.Body)
 		must.Succeed(t, errors.Join(err, response.Body.Close()))

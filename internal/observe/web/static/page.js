@@ -1,5 +1,6 @@
 "use strict";
-// The server draws the page. This script adds dragging, arrow keys and the live tail, and continues searches.
+// The server draws the page. This script adds the browser's time zone, dragging, arrow keys and the live tail, and
+// continues searches.
 
 const one = (selector, root = document) => root.querySelector(selector);
 const hint = "Click a bar for its records, or drag to select a time range. Keys: ← →, Shift, Enter.";
@@ -44,7 +45,7 @@ function enhanceChart() {
       query.set("show", "records");
     }
     cancel();
-    location.assign(`?${query}${first === last ? "#walk" : ""}`);
+    location.assign(`?${query}${first === last ? "#records" : ""}`);
   }
 
   function barAt(event) {
@@ -126,7 +127,7 @@ function followTail(status) {
 
   async function refresh() {
     if (source?.readyState === EventSource.OPEN) {
-      await refreshChart(new URL(source.url).search).catch(() => {}); // the status shows a lost connection
+      await refreshChart(`${new URL(source.url).search}&show=chart`).catch(() => {}); // the status shows failures
     }
     setTimeout(refresh, refreshMs);
   }
@@ -224,12 +225,35 @@ async function awaitFindings(card) {
   }
 }
 
-if (one("[data-pending]")) awaitFindings(one("[data-pending]"));
-for (const details of document.querySelectorAll(".fold")) details.open = false;
-enhanceChart();
-if (one(".search-state")) continueSearch(one("#records"));
-if (one("[data-tail]")) followTail(one("[data-tail]"));
-for (const radio of document.querySelectorAll("[name=unit]")) {
-  if (radio.value === sessionStorage.getItem("unit")) radio.checked = true;
-  radio.onchange = () => sessionStorage.setItem("unit", radio.value);
+// wantedZone returns the time zone to put in the URL, or "" to keep the URL. If the node does not know the name of the
+// browser's zone, that is the current offset.
+function wantedZone() {
+  const name = Intl.DateTimeFormat().resolvedOptions().timeZone, minutes = -new Date().getTimezoneOffset();
+  const offset = `UTC${minutes < 0 ? "-" : "+"}${new Date(Math.abs(minutes) * 60000).toISOString().slice(11, 16)}`;
+  if (name && name === one(".zone").dataset.rejected) return offset;
+  if (new URLSearchParams(location.search).get("zone")?.trim()) return "";
+  return name && !name.startsWith("Etc/") ? name : offset; // names such as Etc/GMT+8 invert the sign
 }
+
+// reloadInZone edits the query as text, because URLSearchParams would change search terms that are not UTF-8.
+function reloadInZone(zone) {
+  const kept = location.search.slice(1).split("&").filter((pair) => pair && !new URLSearchParams(pair).has("zone"));
+  location.replace(`?${[...kept, `zone=${encodeURIComponent(zone)}`].join("&")}${location.hash}`);
+}
+
+function enhancePage() {
+  if (one("[data-pending]")) awaitFindings(one("[data-pending]"));
+  for (const details of document.querySelectorAll(".fold")) details.open = false;
+  enhanceChart();
+  if (one(".search-state")) continueSearch(one("#records"));
+  if (one("[data-tail]")) followTail(one("[data-tail]"));
+  for (const radio of document.querySelectorAll("[name=unit]")) {
+    if (radio.value === sessionStorage.getItem("unit")) radio.checked = true;
+    radio.onchange = () => sessionStorage.setItem("unit", radio.value);
+  }
+  one("details:target")?.setAttribute("open", "");
+}
+
+const zone = wantedZone();
+if (zone) reloadInZone(zone);
+else enhancePage();
