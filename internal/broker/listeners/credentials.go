@@ -95,7 +95,7 @@ func (s *Set) warnOfUnusedCredentials() {
 		s.opts.Log.Warn("config has no effect, because no listener uses SASL: choose SASL_SSL in listeners or "+
 			"listener.security.protocol.map", "key", config.JAASFileKey)
 	}
-	anyTLS := slices.ContainsFunc(all, config.Listener.UsesTLS)
+	anyTLS := slices.ContainsFunc(all, config.Listener.UsesTLS) || s.config().AdminTLS
 	unused := map[string]bool{}
 	for _, l := range all {
 		own := node.OfListener(l.Name)
