@@ -21,8 +21,9 @@ config: {}
 configSecret: ""
 
 tls:
-  secret: "" # enables TLS on all listeners: a Secret with tls.crt, tls.key and ca.crt
+  secret: "" # enables TLS on all Kafka listeners: a Secret with tls.crt, tls.key and ca.crt
   requireClientCertificate: false
+  adminPort: false # also serves the web UI and the metrics over TLS
 
 sasl:
   secret: "" # enables SASL authentication on all listeners: a Secret that maps user names to passwords

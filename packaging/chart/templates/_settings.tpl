@@ -45,6 +45,7 @@
     {{- $_ := merge $fixed (dict "sasl.enabled.mechanisms" "PLAIN" "sasl.mechanism.controller.protocol" "PLAIN"
           "sasl.mechanism.inter.broker.protocol" "PLAIN") -}}
   {{- end -}}
+  {{- if $v.tls.adminPort }}{{ $_ := set $fixed "tidemark.admin.listener" "https://:9464" }}{{ end -}}
   {{- if $v.adminTokenSecret }}{{ $_ := set $fixed "tidemark.admin.token.file" "/etc/tidemark/admin/token" }}{{ end -}}
   {{- if $v.tiers.bucket -}}
     {{- $_ := merge $defaults (dict "remote.log.storage.system.enable" true "rsm.config.chunk.size" 4194304

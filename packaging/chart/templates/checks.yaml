@@ -9,6 +9,8 @@
   {{- fail "extraBrokers needs nodes=3: with one controller, the whole cluster would depend on one pod" -}}
 {{- else if and $v.tls.requireClientCertificate (not $v.tls.secret) -}}
   {{- fail "tls.requireClientCertificate needs tls.secret" -}}
+{{- else if and .Values.tls.adminPort (not .Values.tls.secret) -}}
+  {{- fail "tls.adminPort needs tls.secret" -}}
 {{- else if and (or $v.tiers.prefix $v.tiers.endpoint $v.tiers.secret) (not $v.tiers.bucket) -}}
   {{- fail "the values in tiers need tiers.bucket" -}}
 {{- else if and $v.external.sourceRanges (ne $v.external.type "LoadBalancer") -}}

@@ -15,6 +15,13 @@ spec:
       relabelings:
         - {action: replace, targetLabel: job, replacement: tidemark/{{ .Release.Namespace }}/{{ include "tidemark.name" . }}}
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+      {{- if .Values.tls.adminPort }}
+      scheme: https
+      tlsConfig:
+        ca: {secret: {name: {{ quote .Values.tls.secret }}, key: ca.crt}}
+        # Prometheus connects to IP addresses, and all pods have the same certificate.
+        serverName: {{ include "tidemark.name" . }}-0.{{ include "tidemark.domain" . }}
+      {{- end }}
       {{- with .Values.adminTokenSecret }}
       authorization: {credentials: {name: {{ quote . }}, key: token}}
       {{- end }}

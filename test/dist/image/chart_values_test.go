@@ -164,6 +164,14 @@ func TestChartRendersTheSameEachTime(t *testing.T) {
 	}
 }
 
+func TestChartScrapesOverTLS(t *testing.T) {
+	t.Parallel()
+	r := helm(t, "template", "tidemark", *chart, repository, "--namespace=kafka",
+		"--set=tls.secret=a,tls.adminPort=true,serviceMonitor.enabled=true")
+	mentions(t, r.Stdout, "tidemark.admin.listener=https://:9464", "scheme: https",
+		"serverName: tidemark-0.tidemark-nodes.kafka.svc.cluster.local")
+}
+
 func TestChartRejectsInvalidValues(t *testing.T) {
 	t.Parallel()
 	mentions(t, helm(t, "template", *chart).Stderr, "set image.repository")
@@ -183,7 +191,7 @@ func TestChartRejectsInvalidValues(t *testing.T) {
 		{"{nodes: 1, extraBrokers: 1}", "needs nodes=3"},
 		{"{extraBrokers: 2, external: {type: NodePort, nodes: [{host: a, port: 1}]}}", "5 entries"},
 		{"config: {authorizer.class.name: a}", "super.users"},
-		{"tls: {requireClientCertificate: true}", "needs tls.secret"},
+		{"tls: {requireClientCertificate: true}", "needs tls.secret"}, {"tls: {adminPort: true}", "needs tls.secret"},
 		{"tiers: {bucket: a}", "set tiers.prefix"}, {"tiers: {secret: a}", "need tiers.bucket"},
 		{"tiers: {bucket: a, prefix: a, endpoint: 'https://user:password@a'}", "endpoint"},
 		{"external: {type: LoadBalancer}", "3 entries"}, {one + "{type: Ingress}", "type"},
