@@ -66,6 +66,14 @@ func BenchmarkSearch(b *testing.B) {
 		version[1], version[2]))
 }
 
+// searchLimit returns a thousandth of a log. A smaller benchmark has no limit, because its matches cost the same.
+func searchLimit(logBytes int64) int64 {
+	if *searchFlag < fullSearchMiB {
+		return 0
+	}
+	return logBytes / 1000
+}
+
 // searchActive measures a log that has only an active segment, and then deletes it. It also warms Kafka up.
 func (s *session) searchActive(hosts [2]*host, parent string, size int64) string {
 	s.say("write the active segment")
@@ -77,6 +85,7 @@ func (s *session) searchActive(hosts [2]*host, parent string, size int64) string
 	}
 	t.add("`kcat \\| grep` on Kafka", func() searchCost { return t.withKcat(kafka) })
 	s.restartWithKeyIndex(tidemark)
+	t.maxTransferred = searchLimit(size)
 	t.add("`log cat` on Tidemark, key index enabled", func() searchCost { return t.onBroker(tidemark) })
 	s.withdraw(kafka)
 	s.withdraw(tidemark)
@@ -93,13 +102,12 @@ func (s *session) searchRolled(hosts [2]*host, parent string, size int64) (table
 	t.add("`kcat \\| grep` on Kafka", func() searchCost { return t.withKcat(kafka) })
 	t.add("`log cat` on Kafka", func() searchCost { return t.onBroker(kafka) })
 	kafka.host.process.Kill(s.b)
+	t.maxTransferred = searchLimit(size)
 	t.add("`log cat` on Tidemark, no key index", func() searchCost { return t.onBroker(tidemark) })
 
 	dir := tidemark.folder()
 	indexCost = s.buildKeyIndexes(dir, size)
-	if *searchFlag >= fullSearchMiB { // an indexed search costs the same in a smaller log
-		t.maxBytes = size / 1000
-	}
+	t.maxRead = searchLimit(size)
 	t.add("`log cat` on Tidemark, key index", func() searchCost {
 		s.restartWithKeyIndex(tidemark)
 		return t.onBroker(tidemark)
@@ -159,9 +167,10 @@ type searchCost struct {
 type searchTable struct {
 	*session
 	log      *orderLog
-	maxBytes int64 // that a search may read or transfer; 0 for no limit
 	baseline time.Duration
 	text     string
+
+	maxRead, maxTransferred int64 // bytes of one search; 0 for no limit
 }
 
 func (s *session) newSearchTable(l *orderLog, title string) *searchTable {
@@ -176,9 +185,9 @@ func (t *searchTable) add(name string, search func() searchCost) {
 		c := search()
 		read, transferred := human.FormatBytes(c.readBytes), human.FormatBytes(c.transferred)
 		t.say("%s: %s s, %s read, %s transferred", name, number(c.wall.Seconds()), read, transferred)
-		if t.maxBytes > 0 && max(c.readBytes, c.transferred) > t.maxBytes {
+		if 0 < t.maxRead && t.maxRead < c.readBytes || 0 < t.maxTransferred && t.maxTransferred < c.transferred {
 			t.b.Errorf("%s: %s read and %s transferred, want at most %s", name, read, transferred,
-				human.FormatBytes(t.maxBytes))
+				human.FormatBytes(t.maxTransferred))
 		}
 		rounds = append(rounds, c)
 	}

@@ -41,9 +41,10 @@ temporary file in TMPDIR.
 
 With --decode, keys and values that were written with a schema registry (Avro, Protobuf, JSON
 Schema) are shown as JSON, and --key, --key-equals and --grep search that JSON. The schemas
-are read from the topic _schemas in the same log directory or cluster. JSON output gains the
-fields decodedKey and decodedValue. For a cluster, --schemas is the name of another topic,
-unless it contains a slash.
+come from schema.registry.url in the client settings, or else from the topic _schemas in the
+same log directory or cluster. --schemas takes a registry's URL, a directory, or the name of
+another topic of the cluster. JSON output gains the fields decodedKey and decodedValue.
+--key-equals then also finds its text as an encoded string or integer, or as a key's only field.
 
 With --isolation read_committed, cat skips aborted records and stops at the first open
 transaction. In a directory, it reads little more than the selected range, except that the
@@ -165,7 +166,7 @@ func (o *options) cat(args []string, a catOptions) error {
 	o.explainEmptyRange(in, a, in.targets...)
 	if a.keyEquals != nil && !warned { // a key index skips the records that would have caused a specific warning
 		fmt.Fprintln(o.env.Stderr, "note: no record matches; a binary key needs --key-hex, and a key with a schema "+
-			`needs --decode and its JSON, as in --key-equals '"order-1"'`)
+			`needs --decode, and its JSON if it has several fields`)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"tidemark/cmd/internal/clusterlog"
+	"tidemark/cmd/internal/registryclient"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/schemas"
@@ -20,9 +21,14 @@ type clusterConnection struct {
 	*clusterlog.Cluster
 	incomplete     bool   // a selected topic, partition or batch cannot be read
 	isolationLevel string // in --command-config
+
+	registry *registryclient.Client // may also be set for directories
 }
 
 func (c *clusterConnection) close() {
+	if c.registry != nil {
+		c.registry.Close()
+	}
 	if c.Cluster != nil {
 		c.Close()
 	}
@@ -140,7 +146,7 @@ func (o *options) clusterSchemas(topic string) (target.Target, error) {
 	tp := kafka.TopicPartition{Topic: topic}
 	if !slices.Contains(o.live.Partitions(), tp) {
 		return target.Target{}, fmt.Errorf("the topic %s does not exist, or you are not authorized to access it; "+
-			"--schemas takes another topic, or the path of a copy, such as ./%s-0", topic, schemas.Topic)
+			"--schemas takes a registry's URL, another topic, or the path of a copy, such as ./%s-0", topic, schemas.Topic)
 	}
 	p := o.live.Open([]kafka.TopicPartition{tp})[0]
 	if err := p.Err(); err != nil {

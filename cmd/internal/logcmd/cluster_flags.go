@@ -62,7 +62,7 @@ func (o *options) checkSource(c *cobra.Command, args []string) error {
 		}
 	}
 	if !o.readsCluster() {
-		if o.cluster.clientConfig != "" {
+		if o.cluster.clientConfig != "" && !c.Flags().Changed("decode") && !c.Flags().Changed("schemas") {
 			return errors.New("--command-config needs --bootstrap-server or bootstrap.servers instead of a path; " +
 				"pass the settings of a bucket as --config")
 		}

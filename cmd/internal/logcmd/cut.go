@@ -105,11 +105,15 @@ func (o *options) cut(ctx context.Context, args []string, f cutFlags) error {
 	if which.Schemas, err = o.loadSchemas(f.decodeFlags, args, in); err != nil {
 		return err
 	}
-	return o.rescue(args, f.apply, "no record matches", func(r rescue.Options) (*rescue.Summary, error) {
+	err = o.rescue(args, f.apply, "no record matches", func(r rescue.Options) (*rescue.Summary, error) {
 		in.zone = r.Zone
 		o.checkCutOffsets(in, strings.Join(f.offsets, ","), which.Offsets)
 		return rescue.Cut(ctx, in.targets, r, which)
 	})
+	if failure := which.Schemas.Err(); failure != nil {
+		return failure
+	}
+	return err
 }
 
 // groupedNumber matches a number with thousands separators, unless it could be a list of three-digit offsets.

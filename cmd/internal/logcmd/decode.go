@@ -2,12 +2,15 @@ package logcmd
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/registryclient"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/schemas"
 	"tidemark/internal/offline/target"
@@ -24,7 +27,7 @@ type decodeFlags struct {
 func (d *decodeFlags) addTo(c *cobra.Command) {
 	c.Flags().BoolVar(&d.decode, "decode", false, "decode Avro, Protobuf and JSON Schema in Confluent's wire format")
 	c.Flags().StringVar(&d.schemas, "schemas", "",
-		"decode with the schemas in this `DIR` instead of "+schemasDir+" next to the partitions")
+		"decode with the schemas from this `SOURCE`: a registry's URL, or its topic or directory")
 }
 
 func (d *decodeFlags) wanted() bool { return d.decode || d.schemas != "" }
@@ -34,6 +37,48 @@ func (o *options) loadSchemas(d decodeFlags, args []string, in input) (*schemas.
 	if !d.wanted() || len(in.targets) == 0 {
 		return nil, nil
 	}
+	if d.schemas != "" && !registryclient.IsURL(d.schemas) {
+		if _, err := o.fs.Stat(d.schemas); err != nil && strings.Contains(d.schemas, ":") { // it may hold a password
+			return nil, errors.New("--schemas: no such directory exists; a URL must start with http:// or https://")
+		}
+		return o.schemasFromTopic(d, args, in)
+	}
+	settings, err := o.registrySettings()
+	if err != nil {
+		return nil, err
+	}
+	urls := cmp.Or(d.schemas, strings.TrimSpace(settings[registryclient.URLKey]))
+	if urls == "" {
+		return o.schemasFromTopic(d, args, in)
+	}
+	registry, err := o.schemasFromURL(urls, settings)
+	if err == nil || d.schemas != "" {
+		return registry, err
+	}
+	// An application's config file may name a registry that only the application can reach.
+	registry, topicErr := o.schemasFromTopic(d, args, in)
+	if topicErr != nil {
+		return nil, fmt.Errorf("%s: %w", registryclient.URLKey, err)
+	}
+	fmt.Fprintf(o.env.Stderr, "warning: using the topic %s instead of %s: %v\n", schemas.Topic, registryclient.URLKey, err)
+	return registry, nil
+}
+
+func (o *options) registrySettings() (cli.Properties, error) {
+	if o.readsCluster() {
+		return o.clientSettings()
+	}
+	return cli.Connection{File: o.cluster.clientConfig, Scope: cli.NoDefault}.LoadForHTTPS(o.env)
+}
+
+func (o *options) schemasFromURL(urls string, settings cli.Properties) (_ *schemas.Registry, err error) {
+	if o.live.registry, err = registryclient.New(o.ctx, o.env, urls, settings); err != nil {
+		return nil, err
+	}
+	return schemas.Connect(o.live.registry.Get)
+}
+
+func (o *options) schemasFromTopic(d decodeFlags, args []string, in input) (*schemas.Registry, error) {
 	if o.readsCluster() && !strings.Contains(d.schemas, "/") {
 		t, err := o.clusterSchemas(cmp.Or(d.schemas, schemas.Topic))
 		if err != nil {

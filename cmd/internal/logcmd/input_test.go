@@ -135,5 +135,6 @@ func TestSearchTerms(t *testing.T) {
 	}
 	decoded := "cat --decode --topic people " + withKeysOfEveryKind(t)
 	expectLog(t, fmt.Sprintf("%s --key 0x%x", decoded, wireKey(1, avroKey).Key), 0, "\t\"customer-17\"\t")
-	expectLog(t, decoded+" --key-equals customer-170", 0, `--key '"customer-170"'`)
+	expectLog(t, decoded+" --key-equals customer-170", 0, "\t\"customer-170\"\t")
+	expectLog(t, decoded+" --key-equals customer-17", 0, `--key '"customer-17"'`)
 }

@@ -1,6 +1,7 @@
 package logcmd
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -33,25 +34,26 @@ func (o *options) scanEach(what string, args []string, in input, a catOptions, r
 	if err != nil {
 		return err
 	}
-	if a.explain && a.keyEquals != nil && wanted.Keys.IndexKeys(registry != nil) == nil {
-		fmt.Fprintln(o.env.Stderr, "note: with --decode, this key can match decoded keys, which no key index covers; "+
-			"to compare only the stored bytes, use --key-hex")
-	}
+	keys := keySearch{options: o, text: a.keyEquals, byName: map[string]*topicKeys{}}
 	var explanations []scanExplanation
 	defer func() { o.printExplanations(explanations, o.json || a.format == "json") }()
 	bar := o.startProgress(what, in.targets)
 	defer bar.end()
 	wanted.Progress, wanted.Omit = bar.add, func(x target.Omission) { o.omit(x) }
 	o.needOffsets(wanted.FromOffset, wanted.ToOffset)
-	return o.eachPartition(in.targets, func(t target.Target) error {
+	err = o.eachPartition(in.targets, func(t target.Target) error {
 		config, _ := in.settings.Topic(t)
 		if a.explain {
 			wanted.Usage = new(scan.Usage)
 			cost := o.tiers.measure(t)
 			defer func() { explanations = append(explanations, explainScan(t, wanted.Usage, cost())) }()
 		}
-		return read(partitionScan{t, config, wanted, registry, func() { o.explainEmptyRange(in, a, t) }})
+		return read(keys.prepare(partitionScan{t, config, wanted, registry, func() { o.explainEmptyRange(in, a, t) }}))
 	})
+	if err == nil {
+		keys.reportSkipped()
+	}
+	return cmp.Or(err, registry.Err())
 }
 
 func (o *options) catFilter(a catOptions, in input) (w inspect.CatOptions, err error) {

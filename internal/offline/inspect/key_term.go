@@ -1,13 +1,16 @@
 package inspect
 
 import (
+	"bytes"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"tidemark/internal/human/shell"
+	"tidemark/internal/offline/schemas"
 )
 
 // NewKeyTerm returns a term for the key that consists of exactly the bytes of text, as stored or as decoded JSON. A key
@@ -24,11 +27,28 @@ func NewKeyTerm(text string, warn func(string)) *Term {
 		}
 	}
 	if text != "" { // the key may be a string with a schema; try its decoded and stored forms
-		t.forms = append(t.forms, termVariant{data: []byte(`"` + text + `"`), inText: nearMiss, inBinary: nearMiss},
+		quoted := []byte(`"` + text + `"`)
+		t.forms = append(t.forms, termVariant{quoted, true, true, nearMiss, nearMiss},
+			termVariant{data: quoted, inText: nearMiss, inBinary: nearMiss},
 			termVariant{data: []byte(text), atEnd: true, inBinary: nearMiss})
 	}
 	t.findNeeded()
 	return t
+}
+
+// WithEncodings extends a term from [NewKeyTerm] for a search that decodes keys. The result also matches the key as
+// JSON, with or without a schema, and as an integer of Kafka's serializers.
+func (t *Term) WithEncodings(k schemas.KeyLookup) *Term {
+	extended := &Term{wholeKey: true, forms: slices.Clone(t.forms), encodings: &k}
+	for _, text := range k.JSON {
+		extended.forms = append(extended.forms, termVariant{[]byte(text), true, true, hit, hit})
+	}
+	for _, r := range interpretations(string(t.forms[0].data)) {
+		if r.notation == number {
+			extended.forms = append(extended.forms, termVariant{r.data, true, true, nearMiss, hit})
+		}
+	}
+	return extended
 }
 
 // NewStoredKeyTerm returns a term for the key that is stored as exactly these bytes, even if the search decodes keys.
@@ -50,8 +70,12 @@ func ParseHexKey(text string) ([]byte, error) {
 // IndexKeys returns the keys to look up in a key index, or nil if any stored key could match. They include the near
 // misses that are whole keys, so that an index does not suppress that warning. t may be nil.
 func (t *Term) IndexKeys(decoding bool) (keys [][]byte) {
-	// A decoded key is JSON, so any other text can match only the stored bytes.
-	if t == nil || !t.wholeKey || decoding && !t.storedOnly && json.Valid(t.forms[0].data) {
+	switch {
+	case t == nil || !t.wholeKey || t.encodings != nil && t.encodings.Err != nil:
+		return nil
+	case t.encodings != nil:
+		keys = slices.Clone(t.encodings.Stored)
+	case decoding && !t.storedOnly && json.Valid(t.forms[0].data): // any other text can match only the stored bytes
 		return nil
 	}
 	for _, f := range t.forms {
@@ -59,7 +83,8 @@ func (t *Term) IndexKeys(decoding bool) (keys [][]byte) {
 			keys = append(keys, f.data)
 		}
 	}
-	return keys
+	slices.SortFunc(keys, bytes.Compare)
+	return slices.CompactFunc(keys, bytes.Equal)
 }
 
 // keyFlag returns the flag of "tidemark log cat" that selects a key in which one of the term's forms was found.

@@ -24,8 +24,10 @@ type Term struct {
 	forms      []termVariant
 	headers    []record.RecordHeader // set if the text looks like NAME=VALUE
 	needed     [][]byte              // the literals that a [prefilter] searches for
-	wholeKey   bool                  // only a key that equals the first form is a hit
+	wholeKey   bool                  // only a key that equals one of the forms can be a hit
 	storedOnly bool                  // decoded data is not compared
+
+	encodings *schemas.KeyLookup // see WithEncodings; may be nil
 }
 
 // outcome is the result of a comparison. The order allows min and max to combine outcomes.

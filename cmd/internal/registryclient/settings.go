@@ -1,0 +1,142 @@
+package registryclient
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/clientfile"
+	"tidemark/internal/security/keystore"
+)
+
+const prefix = "schema.registry."
+
+// URLKey is the client setting with the URLs of the registry.
+const URLKey = prefix + "url"
+
+// IsURL reports whether text is meant as a URL rather than as a topic or a path.
+func IsURL(text string) bool { return strings.Contains(text, "://") }
+
+// New returns a client for a comma-separated list of URLs. It sends no request. If the settings name a registry, their
+// password or token is sent only to its hosts.
+func New(ctx context.Context, env *cli.Env, list string, settings cli.Properties) (*Client, error) {
+	addresses, err := parseURLs(list)
+	if err != nil {
+		return nil, err
+	}
+	var trust *keystore.Client
+	if slices.ContainsFunc(addresses, func(a address) bool { return a.Scheme == "https" }) {
+		if trust, err = loadTLS(env, settings); err != nil {
+			return nil, fmt.Errorf("%sssl.*: %w", prefix, err)
+		}
+	}
+	c := &Client{ctx: ctx}
+	for _, a := range addresses {
+		s := server{url: strings.TrimRight(a.String(), "/"), transport: &http.Transport{Proxy: http.ProxyFromEnvironment,
+			DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext, TLSHandshakeTimeout: 2 * connectTimeout,
+			MaxIdleConnsPerHost: 8}}
+		if s.authorization, err = authorization(env, a, settings); err != nil {
+			return nil, err
+		}
+		if trust != nil {
+			s.transport.TLSClientConfig = trust.ForHost(a.Hostname())
+		}
+		c.servers = append(c.servers, s)
+	}
+	return c, nil
+}
+
+// address keeps the credentials apart from the URL, so that no message can contain them.
+type address struct {
+	*url.URL
+	userInfo string
+}
+
+var errURL = errors.New("the schema registry's URL must have the form http[s]://[USER:PASSWORD@]HOST[:PORT][/PATH]")
+
+// nextURL matches the comma between two URLs, but not one in a password.
+var nextURL = cli.LazyRegexp(`(?i),\s*(https?://)`)
+
+// parseURLs takes everything before the last @ as credentials, because generated secrets often have unescaped slashes.
+func parseURLs(list string) (all []address, _ error) {
+	for text := range strings.SplitSeq(nextURL().ReplaceAllString(strings.Trim(list, ", \t\r\n"), "\n$1"), "\n") {
+		scheme, rest, ok := strings.Cut(strings.TrimSpace(text), "://")
+		if !ok {
+			scheme, rest = "http", scheme
+		}
+		at := strings.LastIndexByte(rest, '@')
+		u, err := url.Parse(scheme + "://" + rest[at+1:])
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" ||
+			strings.ContainsAny(rest[at+1:], "?#,") {
+			return nil, errURL
+		}
+		userInfo := rest[:max(at, 0)]
+		if unescaped, err := url.PathUnescape(userInfo); err == nil {
+			userInfo = unescaped
+		}
+		all = append(all, address{u, userInfo})
+	}
+	return all, nil
+}
+
+// authorization returns the value of the Authorization header, or "".
+func authorization(env *cli.Env, a address, settings cli.Properties) (string, error) {
+	basic := func(userInfo string) string { return "Basic " + base64.StdEncoding.EncodeToString([]byte(userInfo)) }
+	get := func(key string) string { return strings.TrimSpace(cmp.Or(settings[prefix+key], settings[key])) }
+	if a.userInfo != "" {
+		return basic(a.userInfo), nil
+	}
+	configured, _ := parseURLs(settings[URLKey])
+	i := slices.IndexFunc(configured, func(b address) bool {
+		return a.Scheme == b.Scheme && strings.EqualFold(a.Hostname(), b.Hostname())
+	})
+	userInfo, token := get("basic.auth.user.info"), get("bearer.auth.token")
+	if i >= 0 {
+		userInfo = cmp.Or(userInfo, configured[i].userInfo)
+	}
+	switch {
+	case i < 0 && settings[URLKey] != "":
+		if userInfo+token != "" {
+			env.Advise("the credentials for %s are not sent to %s", URLKey, a.URL)
+		}
+	case userInfo != "":
+		return basic(userInfo), nil
+	case token != "":
+		return "Bearer " + token, nil
+	case strings.EqualFold(get("basic.auth.credentials.source"), "SASL_INHERIT"),
+		get("bearer.auth.credentials.source") != "":
+		return "", errors.New("this source of credentials for the schema registry is not supported; set " +
+			"basic.auth.user.info or bearer.auth.token")
+	}
+	return "", nil
+}
+
+// loadTLS ignores the ssl.* settings of the brokers, as Confluent's serializers do. A hosted registry often has a
+// public certificate although the brokers have a private CA.
+func loadTLS(env *cli.Env, settings cli.Properties) (*keystore.Client, error) {
+	file := clientfile.File{Settings: map[string]string{}}
+	for key, value := range settings {
+		if strings.HasPrefix(key, prefix+"ssl.") {
+			file.Settings[strings.TrimPrefix(key, prefix)] = value
+		}
+	}
+	if err := file.TranslateTLS(); err != nil {
+		return nil, err
+	}
+	for _, warning := range file.Warnings {
+		env.Advise("warning: schema registry: %s", warning)
+	}
+	trust, err := cli.LoadTLS(file.Settings)
+	if err != nil {
+		return nil, cli.AsFailure(err).WithCauses()
+	}
+	return trust, nil
+}
