@@ -54,6 +54,16 @@ func main() {
 
 // run runs the program and returns its exit status. args[0] is the name by which it was called.
 func run(ctx context.Context, env *cli.Env, args []string) int {
+	own, defaultConfig := *env, ""
+	own.OnDefaultConfig = func(name string) { defaultConfig = name }
+	status := dispatch(ctx, &own, args)
+	if (status == 1 || status == 2) && defaultConfig != "" { // the command line does not show this possible cause
+		env.Advise("the client settings came from %s (%s)", defaultConfig, cli.ConfigVariable)
+	}
+	return status
+}
+
+func dispatch(ctx context.Context, env *cli.Env, args []string) int {
 	if t := toolNamed(filepath.Base(args[0])); t != nil {
 		return t.Run(ctx, env, args[1:])
 	}

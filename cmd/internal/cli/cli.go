@@ -37,6 +37,8 @@ type Env struct {
 	Network network.Network
 	// BriefWarnings reports an unreachable broker once instead of with Kafka's log lines, even without a terminal.
 	BriefWarnings bool
+	// OnDefaultConfig is called when a command uses the file in [ConfigVariable]. It may be nil.
+	OnDefaultConfig func(name string)
 }
 
 // Log writes a log line with the current time to standard error.

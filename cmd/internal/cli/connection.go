@@ -24,14 +24,15 @@ const ConfigFlagHelp = "`FILE` with Java or librdkafka client settings (default 
 var ErrNoAddress = errors.New("specify the cluster with --bootstrap-server, or with bootstrap.servers in the file of " +
 	"--command-config or " + ConfigVariable)
 
-// DefaultScope says for which addresses on the command line the file in [ConfigVariable] is used. It keeps the
-// credentials of one cluster from being sent to another.
+// DefaultScope says for which addresses on the command line the file in [ConfigVariable] is used.
 type DefaultScope int
 
 // The scopes, from the widest to the narrowest.
 const (
-	SameHost    DefaultScope = iota // the file lists one of the hosts, or has no address
-	SameAddress                     // the file lists one of the addresses, with its port
+	AnyAddress DefaultScope = iota
+	// SameAddress requires that the file lists one of the addresses. It keeps a command that connects to two clusters
+	// from sending the credentials of one to the other.
+	SameAddress
 	NoDefault
 )
 
@@ -91,6 +92,9 @@ func (c Connection) read(env *Env, readFile func(string) (*clientfile.File, erro
 			ConfigVariable, flag, name)
 		return nil, nil
 	}
+	if c.File == "" && env.OnDefaultConfig != nil {
+		env.OnDefaultConfig(name)
+	}
 	for _, warning := range file.Warnings {
 		env.Advise("warning: %s: %s", name, warning)
 	}
@@ -98,14 +102,14 @@ func (c Connection) read(env *Env, readFile func(string) (*clientfile.File, erro
 }
 
 func (c Connection) inScope(file *clientfile.File) bool {
-	if c.Bootstrap == "" || c.Scope == SameHost && !file.NamesCluster {
+	if c.Bootstrap == "" || c.Scope == AnyAddress {
 		return true
 	}
 	for given := range strings.SplitSeq(c.Bootstrap, ",") {
 		host, port, ok := HostPort(strings.TrimSpace(given))
-		for listed := range strings.SplitSeq(file.Brokers+","+file.Controllers, ",") {
+		for listed := range strings.SplitSeq(file.Brokers, ",") {
 			listedHost, listedPort, _ := HostPort(listed)
-			if ok && sameHost(host, listedHost) && (c.Scope == SameHost || port == listedPort) {
+			if ok && sameHost(host, listedHost) && port == listedPort {
 				return true
 			}
 		}

@@ -27,20 +27,19 @@ func ToolDefaults(env *Env, given map[string][]string) map[string]string {
 	if slices.ContainsFunc(fileOptions, has) {
 		return nil
 	}
-	addresses := slices.Concat(given["bootstrap-server"], given["bootstrap-controller"])
-	for _, name := range propertyOptions {
-		if list, found := KeyValues(given[name])["bootstrap.servers"]; found && len(addresses) == 0 {
-			addresses = []string{list}
-		}
-	}
-	c := Connection{Bootstrap: strings.Join(addresses, ",")}
+	hasAddress := has("bootstrap-server") || has("bootstrap-controller") ||
+		slices.ContainsFunc(propertyOptions, func(name string) bool {
+			_, found := KeyValues(given[name])["bootstrap.servers"]
+			return found
+		})
+	var c Connection
 	defaults := map[string]string{"command-config": defaultFile}
 	switch file, err := c.read(env, clientfile.Read); {
 	case err != nil: // the tool fails when it loads the file, but may first complain about a missing address
 		env.Advise("%v", err)
 	case file == nil:
 		return nil
-	case file.Brokers != "" && len(addresses) == 0 && !has("bootstrap-server") && !has("bootstrap-controller"):
+	case file.Brokers != "" && !hasAddress:
 		defaults["bootstrap-server"] = file.Brokers
 		c.Announce(env, file.Brokers)
 	}

@@ -16,10 +16,8 @@ import (
 
 // File is the content of a client's config file.
 type File struct {
-	// Brokers and Controllers are comma-separated addresses. They may be empty.
-	Brokers, Controllers string
-	// NamesCluster is set if the file has an address, even an invalid one.
-	NamesCluster bool
+	// Brokers is a comma-separated list of addresses. It may be empty.
+	Brokers string
 	// Settings has everything except the addresses.
 	Settings map[string]string
 	// Warnings lists the security settings that have no effect.
@@ -53,7 +51,7 @@ func (f *File) translate() (err error) {
 	protocol := strings.ToUpper(cmp.Or(f.text("security.protocol"), "PLAINTEXT"))
 	f.rename("metadata.broker.list", "bootstrap.servers")
 	f.Brokers = f.takeAddresses("bootstrap.servers", protocol)
-	f.Controllers = f.takeAddresses("bootstrap.controllers", protocol)
+	delete(f.Settings, "bootstrap.controllers") // it would conflict with the address of a broker
 	switch protocol {
 	case "PLAINTEXT":
 		f.ignore("security.protocol is PLAINTEXT", slices.Concat(saslCredentials, tlsStores)...)
@@ -79,7 +77,6 @@ func (f *File) translate() (err error) {
 // takeAddresses accepts what librdkafka does: spaces as separators, a protocol prefix, and a missing port.
 func (f *File) takeAddresses(key, protocol string) string {
 	list := f.text(key)
-	f.NamesCluster = f.NamesCluster || list != ""
 	if strings.ContainsAny(list, `@="'#;$`) {
 		f.ignore("it is not a plain list of HOST:PORT", key)
 		return ""
