@@ -3,17 +3,18 @@
 package sim
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"fmt"
-	"net"
+	"io"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tidemark/cmd/tooltest"
 	"tidemark/test/harness/cluster"
 	"tidemark/test/harness/cluster/scenario"
 	"tidemark/test/harness/must"
@@ -37,14 +38,9 @@ func (o *interruptedOutput) Write(p []byte) (int, error) {
 // readCluster runs "tidemark log", as the application if the cluster is secured. If during is not nil, it runs when the
 // first result is printed.
 func readCluster(t *testing.T, c *cluster.Cluster, command string, during func()) proc.Result {
-	client := c.Client(t)
-	options := []kgo.Opt{kgo.Dialer(client.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error)))}
-	if client.Close(); c.Options.Secured {
-		options = append(options, kgo.SASL(cluster.Login(cluster.AppUser).AsSha256Mechanism()))
-	}
 	stdout, stderr := &interruptedOutput{interrupt: during}, new(bytes.Buffer)
-	exit := tooltest.Run(t.Context(), &tooltest.Env{Stdout: stdout, Stderr: stderr, Now: time.Now, ClientOptions: options},
-		"log", append(strings.Fields(command), "--zone", "UTC", "--bootstrap-server", c.Broker(1).Addr)...)
+	exit := scenario.RunLogTool(t.Context(), t, c, command+" --zone UTC --bootstrap-server "+c.Broker(1).Addr,
+		stdout, stderr)
 	return proc.Result{Stdout: stdout.text.String(), Stderr: stderr.String(), Exit: exit}
 }
 
@@ -72,6 +68,55 @@ func TestLogToolsSurviveLeaderChanges(t *testing.T) {
 		"election":   after(func(t *testing.T, c *cluster.Cluster) { c.MakeLeader(t, "orders", c.Broker(2)) }),
 		"crash":      after(func(t *testing.T, c *cluster.Cluster) { c.Broker(1).Kill(t) }),
 		"power loss": after(func(t *testing.T, c *cluster.Cluster) { c.Broker(1).PowerOff(t, scenario.NewRand(t)) }),
+	})
+}
+
+func TestLogToolsAgreeWithAConsumer(t *testing.T) {
+	run(t, cluster.Options{Brokers: cluster.AllGo[:2], Settings: scenario.SearchSettings}, scenario.SearchesOfChangingLogs)
+}
+
+func TestLogToolsFollowACluster(t *testing.T) {
+	run(t, cluster.Options{Brokers: cluster.AllGo[:2]}, func(t *testing.T, c *cluster.Cluster) {
+		c.CreateTopic(t, "orders", nil, []int32{1, 2}, []int32{2, 1})
+		c.FillTopic(t, "orders", 5)
+		ctx, interrupt := context.WithTimeout(t.Context(), 10*time.Minute)
+		defer interrupt()
+		r, w := io.Pipe()
+		defer r.Close()
+		status, lines := make(chan int, 1), bufio.NewReader(r)
+		go func() {
+			defer w.Close()
+			status <- scenario.RunLogTool(ctx, t, c, "cat -f --last 1 --fail-if-partial --bootstrap-server "+c.Broker(1).Addr,
+				w, io.Discard)
+		}()
+		expect := func(want string, limit time.Duration) {
+			t.Helper()
+			began := time.Now()
+			if got, _ := lines.ReadString('\n'); !strings.HasPrefix(got, want) || time.Since(began) > limit {
+				t.Fatalf("got %q after %s, want %q", got, time.Since(began), want)
+			}
+		}
+		expect("orders-0\t4\t", time.Second)
+		c.FillTopic(t, "orders", 0, 1)
+		expect("orders-1\t0\t", 300*time.Millisecond)
+		c.MakeLeader(t, "orders", c.Broker(2))
+		c.FillTopic(t, "orders", 1)
+		expect("orders-0\t5\t", 2*time.Second)
+		c.Broker(1).Kill(t)
+		c.Broker(2).Kill(t)
+		time.Sleep(2 * time.Minute)
+		c.EndFaults(t)
+		c.WaitInSync(t, "orders")
+		c.FillTopic(t, "orders", 1)
+		expect("orders-0\t6\t", 5*time.Second)
+		must.Succeed(t, must.Value(kadm.NewClient(c.Client(t)).CreatePartitions(ctx, 1, "orders")).Error())
+		time.Sleep(time.Second)
+		c.FillTopic(t, "orders", 0, 0, 2)
+		expect("orders-2\t0\t", 10*time.Second)
+		expect("orders-2\t1\t", time.Second)
+		if interrupt(); len(must.Value(io.ReadAll(lines))) > 0 || <-status != 0 {
+			t.Error("the command has printed more records, or failed")
+		}
 	})
 }
 

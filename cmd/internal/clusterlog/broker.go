@@ -92,6 +92,7 @@ type call[Q, R any] struct {
 // A session is the context of the requests for one read or lookup in a partition.
 type session struct {
 	*Partition
+	info  *snapshot
 	ctx   context.Context
 	usage *scan.Usage
 }
@@ -129,7 +130,7 @@ func (m *combiner[Q, R]) do(s session, leaderEpoch int32, query Q) (none R, _ er
 			if r, err := s.cluster.routeTo(s.name); err == nil && r.epoch > leaderEpoch {
 				return none, kerr.NotLeaderForPartition
 			}
-			if s.cluster.startRefresh(); !s.opened { // no progress is shown yet
+			if s.cluster.startRefresh(); !s.info.known { // no progress is shown yet
 				s.noteWaiting(fmt.Errorf("%w from its leader", errNoResponse))
 			}
 		}

@@ -1,5 +1,8 @@
-// Package clusterlog reads the batches of a running Tidemark or Kafka cluster for the log tools. Each [Partition] is a
-// [scan.Source]. It joins no group, commits no offsets and creates no topic.
+// Package clusterlog reads the batches of a running Tidemark or Kafka cluster for the log tools and copy-topic. Each
+// [Partition] is a [scan.Source]. It joins no group, commits no offsets and creates no topic.
+//
+// A read is complete only when a batch or the leader accounts for its last offset; see trailing_gap.go. If compaction
+// may have removed records meanwhile, it continues to their replacements; see compaction.go.
 //
 // A read runs as a stream: a goroutine that asks the leader which offsets may match, fetches them, and stays one
 // response ahead of the caller. A stream is written as if it had the leader to itself, and a combiner merges the calls
@@ -24,12 +27,30 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
 	"tidemark/record"
 )
 
+// Options adjust the reads of a cluster. The functions may be nil, and are called on other goroutines.
+type Options struct {
+	// Timeout limits how long a request is retried. It defaults to default.api.timeout.ms.
+	Timeout time.Duration
+	// MaxLateness, if set, is how far a timestamp can be behind those of earlier records. It ends the scan of a time range
+	// if the leader cannot search.
+	MaxLateness *time.Duration
+	// OnLargeScan receives an estimate of the bytes if many are fetched without an index. It is called at most once.
+	OnLargeScan func(bytes int64)
+	// OnTrailingGap receives the last offsets of a read, [from, to), if the leader confirms that they have no batch.
+	OnTrailingGap func(from, to int64, in kafka.TopicPartition)
+}
+
 // Cluster is a connection to a cluster. It is safe for concurrent use.
 type Cluster struct {
+	Options                   // may be changed before the first read
+	largeScan, appendTimeNote sync.Once
+	following, caughtUp       atomic.Bool // see Follow
+
 	ctx      context.Context
 	cancel   context.CancelFunc
 	env      *cli.Env
@@ -50,12 +71,22 @@ type Cluster struct {
 
 // Connect lists the topics of the cluster that the client settings describe. Canceling ctx ends all reads.
 func Connect(ctx context.Context, env *cli.Env, settings cli.Properties) (*Cluster, error) {
+	return connect(ctx, env, settings, cli.NewAdmin)
+}
+
+// ConnectQuietly is like [Connect], but does not warn about unused settings.
+func ConnectQuietly(ctx context.Context, env *cli.Env, settings cli.Properties) (*Cluster, error) {
+	return connect(ctx, env, settings, cli.NewQuietAdmin)
+}
+
+func connect(ctx context.Context, env *cli.Env, settings cli.Properties,
+	newAdmin func(*cli.Env, cli.Properties) (*cli.Admin, error)) (*Cluster, error) {
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(protocol.KeyFindRanges, 0)
 	own := *env
 	own.ClientOptions = append([]kgo.Opt{kgo.SoftwareNameAndVersion(protocol.SearchSoftware, cli.Version),
 		kgo.MaxVersions(versions), kgo.BrokerMaxReadBytes(record.DefaultMaxBatch)}, env.ClientOptions...)
-	admin, err := cli.NewAdmin(&own, settings)
+	admin, err := newAdmin(&own, settings)
 	if err != nil {
 		return nil, cli.AsFailure(err).WithCauses()
 	}
@@ -65,9 +96,13 @@ func Connect(ctx context.Context, env *cli.Env, settings cli.Properties) (*Clust
 		return nil, err
 	}
 	c := &Cluster{env: env, admin: admin, brokers: map[int32]*broker{}, metadata: newMetadata(response)}
+	c.Timeout = admin.Timeout()
 	c.ctx, c.cancel = context.WithCancel(ctx)
 	return c, nil
 }
+
+// Cancel ends all reads, without waiting for them.
+func (c *Cluster) Cancel() { c.cancel() }
 
 // Close ends all reads and closes the connections.
 func (c *Cluster) Close() {
@@ -98,35 +133,56 @@ func (c *Cluster) IsInternal(topic string) bool {
 // Open fixes the offsets of all the given partitions at once. One that is offline, forbidden or unknown has an error
 // in its [scan.Info]. The partitions are best read in the given order.
 func (c *Cluster) Open(selected []kafka.TopicPartition) []*Partition {
-	ahead := new(readAhead)
-	c.mu.Lock()
-	for i, tp := range selected {
-		p := &Partition{cluster: c, name: tp, readAhead: ahead, position: i}
-		if t := c.metadata.topics[tp.Topic]; t != nil {
-			t.used, p.info.TopicID = true, t.id
-		} else {
-			_ = p.fail(errUnknownTopic)
-		}
-		ahead.partitions = append(ahead.partitions, p)
-	}
-	c.mu.Unlock()
+	partitions := c.newPartitions(selected...)
 	var opening sync.WaitGroup
-	for _, p := range ahead.partitions {
+	for _, p := range partitions {
 		opening.Go(func() {
-			if err := p.open(); err != nil { // an abandoned request may still read the topic id
-				p.info.Start, p.info.Stable, p.info.End, p.info.Err = 0, 0, 0, p.fail(err)
+			info, err := p.newSession().takeSnapshot()
+			if err != nil {
+				info = &snapshot{Info: scan.Info{TopicID: p.Info().TopicID, Err: p.fail(err)}}
 			}
+			p.current.Store(info)
 		})
 	}
 	opening.Wait()
+	for _, p := range partitions {
+		p.readAhead.offsets += p.Info().End - p.Info().Start
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.opened = append(c.opened, ahead.partitions...)
+	c.opened = append(c.opened, partitions...)
+	return partitions
+}
+
+// OpenAt returns a partition whose topic id and offsets the caller has looked up before it connected.
+func (c *Cluster) OpenAt(tp kafka.TopicPartition, info scan.Info) *Partition {
+	p, epoch := c.newPartitions(tp)[0], int32(record.NoLeaderEpoch)
+	if isRecreated(info.TopicID, p.Info().TopicID) {
+		_ = p.fail(ErrRecreated)
+	} else if r, err := c.routeTo(tp); err == nil {
+		epoch = r.epoch
+	}
+	p.current.Store(&snapshot{Info: info, known: true, epoch: epoch})
+	return p
+}
+
+// newPartitions returns partitions whose offsets are not known yet.
+func (c *Cluster) newPartitions(names ...kafka.TopicPartition) []*Partition {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	ahead := new(readAhead)
+	for i, tp := range names {
+		p, info := &Partition{cluster: c, name: tp, readAhead: ahead, position: i}, new(snapshot)
+		if t := c.metadata.topics[tp.Topic]; t != nil {
+			t.used, info.TopicID = true, t.id
+		}
+		p.current.Store(info)
+		ahead.partitions = append(ahead.partitions, p)
+	}
 	return slices.Clone(ahead.partitions)
 }
 
-// Omissions returns what reads have skipped since the last call: corrupt batches, and offsets that were deleted
-// after their partition was opened.
+// Omissions returns what reads have skipped, or failed to read, since the last call.
 func (c *Cluster) Omissions() (list []target.Omission) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/kafka"
+	"tidemark/internal/storage/batchlog"
 	"tidemark/record"
 )
 
@@ -17,8 +18,8 @@ const (
 	minResponseBytes, firstResponseBytes, maxResponseBytes = 64 << 10, 1 << 20, 16 << 20
 	// usualMaxBatchBytes is about the default of message.max.bytes.
 	usualMaxBatchBytes = 1 << 20
-	// Only Kafka before 3.8 applies fetchWaitMs, to object storage. A fetch without a minimum size waits for nothing else.
-	fetchWaitMs = 5000
+	// A fetch without a minimum size waits only for object storage, and only with Kafka before 3.8.
+	fetchWait = 5 * time.Second
 
 	lastLeaderOnlyFetch = 10 // later versions can be redirected to a follower
 	lastNamedFetch      = 12 // later versions need topic ids
@@ -29,25 +30,17 @@ type fetchQuery struct {
 	maxBytes  int64 // 0 asks only for the offsets of the log
 	committed bool
 	mayGrow   bool // maxBytes is a guess, and there is memory for more
-	alone     bool // no other partition may share the request
+	waits     bool // the broker should wait until it has a batch
 }
 
-func (q fetchQuery) compatible(other fetchQuery) bool {
-	return q.committed == other.committed && !q.alone && !other.alone
-}
+func (q fetchQuery) compatible(other fetchQuery) bool { return q.committed == other.committed }
 
 type fetched = kmsg.FetchResponseTopicPartition
 
-// emptyFetchesBeforeGap is the number of empty responses after which fetch considers an offset gap.
-const emptyFetchesBeforeGap = 3
-
-// fetch returns at least one batch, which may be corrupt. It returns none only if the log has none from the offset up
-// to the end of the search.
+// fetch returns at least one batch, which may be corrupt. It returns none only if the leader confirms that the log has
+// none from the offset up to the end of the snapshot.
 func (s session) fetch(q fetchQuery) (f fetched, err error) {
-	var empty int
-	var local route // the leader that is known to have the offset on its disk
 	err = s.retry(func(r route) (err error) {
-		q.alone = r == local
 		f, err = r.fetches.do(s, r.epoch, q)
 		if errors.Is(err, errDeferred) && q.mayGrow { // only the first partition of a response may exceed its limit
 			q.maxBytes = max(q.maxBytes, min(4*q.maxBytes, usualMaxBatchBytes))
@@ -62,24 +55,26 @@ func (s session) fetch(q fetchQuery) (f fetched, err error) {
 		if f.HighWatermark < s.info.End || q.committed && 0 <= f.LastStableOffset && f.LastStableOffset < s.info.Stable {
 			return errLeaderBehind
 		}
-		if q.alone { // compaction has removed the last batches
+		if q.waits = true; s.confirmsGap(r, q) {
 			return nil
-		}
-		if empty++; empty%emptyFetchesBeforeGap == 0 && s.isLocal(r, q.offset) {
-			local = r
 		}
 		return err
 	})
-	if err == nil && len(f.RecordBatches) == 0 && !s.isLocal(local, q.offset) { // it has just left the disk
-		return s.fetch(q)
-	}
 	return f, err
 }
 
-// isLocal reports whether the leader can read an offset without object storage.
-func (s session) isLocal(r route, offset int64) bool {
-	first, err := r.offsets.do(s, r.epoch, earliestLocal)
-	return errors.Is(err, errUnsupported) || err == nil && first.offset <= offset
+// headerAt returns the header of the first batch that ends at or after an offset, or nil if there is no valid one.
+func (s session) headerAt(offset int64) (*record.Header, error) {
+	f, err := s.fetch(fetchQuery{offset: offset, maxBytes: usualBatchBytes})
+	if err != nil && !errors.Is(err, kerr.OffsetOutOfRange) {
+		return nil, err
+	}
+	for b, err := range batchlog.Split(f.RecordBatches) {
+		if err == nil {
+			return new(b.Header), nil
+		}
+	}
+	return nil, nil
 }
 
 // fetchRequest limits the version of a fetch.
@@ -94,7 +89,7 @@ func (b *broker) newFetchRequest(topics [][]*call[fetchQuery, fetched]) fetchReq
 	request := fetchRequest{FetchRequest: kmsg.NewPtrFetchRequest()}
 	request.maxVersion = request.FetchRequest.MaxVersion()
 	request.MaxBytes = int32(b.responseBytes.Load())
-	request.MaxWaitMillis = min(fetchWaitMs, b.remoteWaitMs()/2)
+	request.MaxWaitMillis = min(int32(min(fetchWait, b.cluster.Timeout).Milliseconds()), b.remoteWaitMs()/2)
 	if topics[0][0].query.committed {
 		request.IsolationLevel = 1
 	}
@@ -108,6 +103,9 @@ func (b *broker) newFetchRequest(topics [][]*call[fetchQuery, fetched]) fetchReq
 			p.Partition, p.CurrentLeaderEpoch = c.name.Partition, c.leaderEpoch
 			p.FetchOffset, p.PartitionMaxBytes = c.query.offset, int32(max(c.query.maxBytes, 1))
 			t.Partitions = append(t.Partitions, p)
+			if c.query.waits {
+				request.MinBytes = 1
+			}
 		}
 		request.Topics = append(request.Topics, t)
 	}

@@ -3,6 +3,7 @@ package clusterlog
 import (
 	"context"
 	"io"
+	"math"
 	"net"
 	"slices"
 	"sync"
@@ -45,7 +46,10 @@ type fakeBroker struct {
 	ranges                 []protocol.OffsetRange // if set, the broker serves FindRanges
 	onFetch                func(*kmsg.FetchResponse)
 	fetchedBytes           int
-	remoteWorks            bool // the offsets below localStart can be fetched
+	remoteWorks            bool    // the offsets below localStart can be fetched
+	cleanupPolicy          *string // nil if the user may not see it
+	appendTime             bool    // for the following batches
+	openTxn                *int64  // the first offset of an open transaction
 }
 
 type abortedTxn struct{ producer, first, marker int64 }
@@ -70,6 +74,9 @@ func (b *fakeBroker) change(change func()) {
 func (b *fakeBroker) options(producer int64) record.BuilderOptions {
 	o := record.DefaultBuilderOptions()
 	o.BaseOffset, o.ProducerID, o.Transactional = b.end, producer, producer >= 0
+	if b.appendTime {
+		o.TimestampType = record.LogAppendTime
+	}
 	return o
 }
 
@@ -80,7 +87,9 @@ func (b *fakeBroker) append(batch record.Batch) {
 // write appends a batch of one record for each timestamp. The producer is -1 outside a transaction.
 func (b *fakeBroker) write(producer int64, valueBytes int, timestamps ...int64) {
 	for _, ms := range timestamps {
-		builder := record.NewBuilder(b.options(producer))
+		o := b.options(producer)
+		o.AppendTime = ms
+		builder := record.NewBuilder(o)
 		must.Succeed(b.t, builder.Append(ms, nil, make([]byte, valueBytes), nil))
 		b.append(builder.Bytes())
 	}
@@ -119,6 +128,9 @@ func (b *fakeBroker) respond(request kmsg.Request) kmsg.Response {
 	case *kmsg.OffsetForLeaderEpochRequest:
 		return &kmsg.OffsetForLeaderEpochResponse{Topics: []kmsg.OffsetForLeaderEpochResponseTopic{{Topic: "t",
 			Partitions: []kmsg.OffsetForLeaderEpochResponseTopicPartition{{EndOffset: b.epochEnd}}}}}
+	case *kmsg.DescribeConfigsRequest:
+		return &kmsg.DescribeConfigsResponse{Resources: []kmsg.DescribeConfigsResponseResource{{
+			Configs: []kmsg.DescribeConfigsResponseResourceConfig{{Name: "cleanup.policy", Value: b.cleanupPolicy}}}}}
 	case *kmsg.FetchRequest:
 		return b.fetch(q)
 	case *protocol.FindRangesRequest:
@@ -198,6 +210,10 @@ func (b *fakeBroker) fetch(q *kmsg.FetchRequest) kmsg.Response {
 	for _, p := range q.Topics[0].Partitions {
 		f := fetched{Partition: p.Partition, ErrorCode: b.check(p.CurrentLeaderEpoch), HighWatermark: b.end,
 			LastStableOffset: b.end, LogStartOffset: b.start, PreferredReadReplica: -1}
+		end := int64(math.MaxInt64)
+		if b.openTxn != nil && q.IsolationLevel == 1 {
+			f.LastStableOffset, end = *b.openTxn, *b.openTxn
+		}
 		switch {
 		case q.Version >= 13 && (t.TopicID != b.topicID || t.TopicID == [16]byte{}):
 			f.ErrorCode = kerr.UnknownTopicID.Code
@@ -205,7 +221,7 @@ func (b *fakeBroker) fetch(q *kmsg.FetchRequest) kmsg.Response {
 			f.ErrorCode = kerr.OffsetOutOfRange.Code
 		case f.ErrorCode == 0 && (p.FetchOffset >= b.localStart || b.remoteWorks):
 			limit := max(min(int(p.PartitionMaxBytes), int(q.MaxBytes)-total), 0)
-			f.RecordBatches = b.slice(p.FetchOffset, limit, total == 0 && q.Version >= 3)
+			f.RecordBatches = b.slice(p.FetchOffset, end, limit, total == 0 && q.Version >= 3)
 		}
 		for _, txn := range b.aborted {
 			if q.IsolationLevel == 1 && txn.marker >= p.FetchOffset {
@@ -222,9 +238,9 @@ func (b *fakeBroker) fetch(q *kmsg.FetchRequest) kmsg.Response {
 	return response
 }
 
-func (b *fakeBroker) slice(offset int64, limit int, minOneBatch bool) (data []byte) {
+func (b *fakeBroker) slice(offset, end int64, limit int, minOneBatch bool) (data []byte) {
 	for _, batch := range b.batches {
-		if batch.LastOffset() >= offset {
+		if batch.LastOffset() >= offset && batch.BaseOffset() < end {
 			if minOneBatch && data == nil {
 				limit = max(limit, len(batch))
 			}
@@ -250,7 +266,7 @@ func (b *fakeBroker) open() []*Partition {
 
 // everything returns the query for a whole log.
 func everything(p *Partition) scan.Query {
-	return scan.Query{Filter: filter.Offsets(p.info.Start, p.info.End),
+	return scan.Query{Filter: filter.Offsets(p.Info().Start, p.Info().End),
 		Progress: func(int64) {}, Usage: new(scan.Usage)}
 }
 

@@ -39,6 +39,7 @@ type topic struct {
 	err      error
 	internal bool
 	used     bool // some partition was opened
+	policy   cleanupPolicy
 }
 
 // leader is a broker id and a leader epoch. Each is -1 if it is unknown.
@@ -60,8 +61,8 @@ func (m *metadata) update(response *kmsg.MetadataResponse) {
 			continue
 		}
 		t.err = kerr.ErrorForCode(described.ErrorCode)
-		if id, none := kafka.UUID(described.TopicID), (kafka.UUID{}); id != t.id && id != none && t.id != none {
-			t.err = errRecreated
+		if isRecreated(t.id, described.TopicID) {
+			t.err = ErrRecreated
 		} else if described.ErrorCode == kerr.UnknownTopicOrPartition.Code {
 			t.err = errTopicDeleted
 		}
@@ -76,6 +77,10 @@ func (m *metadata) update(response *kmsg.MetadataResponse) {
 	}
 }
 
+func isRecreated(before, now kafka.UUID) bool {
+	return before != now && before != kafka.ZeroUUID && now != kafka.ZeroUUID
+}
+
 // A route is where the requests for a partition go.
 type route struct {
 	*broker
@@ -86,6 +91,9 @@ func (c *Cluster) routeTo(tp kafka.TopicPartition) (route, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t := c.metadata.topics[tp.Topic]
+	if t == nil {
+		return route{}, errUnknownTopic
+	}
 	l, known := t.leaders[tp.Partition]
 	switch {
 	case t.err != nil:

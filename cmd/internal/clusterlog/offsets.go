@@ -50,7 +50,7 @@ func (s session) listOffset(timestamp int64) (found listedOffset, err error) {
 // StartOfTime returns an offset before which no record has a timestamp at or after ms. That is the offset of the first
 // such record if the leader can tell. No lookup gives the end of a time range, because a late record can be anywhere.
 func (p *Partition) StartOfTime(ms int64, usage *scan.Usage) (int64, error) {
-	return session{p, p.cluster.ctx, usage}.startOfTime(ms)
+	return p.sessionWith(usage).startOfTime(ms)
 }
 
 func (s session) startOfTime(ms int64) (int64, error) {
@@ -60,12 +60,30 @@ func (s session) startOfTime(ms int64) (int64, error) {
 	found, err := s.listOffset(ms)
 	if err == nil && found.offset < 0 {
 		found.offset, err = s.info.End, s.confirmAllOlder(ms)
+		if errors.Is(err, errUnsupported) {
+			if found, err = s.lookUpBefore(s.info.End, ms); errors.Is(err, errEmptyFetch) {
+				err = errUnsupported // the scan reports what it cannot read
+			}
+		}
 	}
 	if errors.Is(err, errUnsupported) {
 		return s.info.Start, nil
 	}
 	s.usage.TimeIndex.Store(true)
 	return min(max(found.offset, s.info.Start), s.info.End), err
+}
+
+// lookUpBefore is a lookup of ms that should have a result below end, for cases in which no other result is reliable.
+// It lowers the time to that of the last batch before end, which usually leaves just that batch to read.
+func (s session) lookUpBefore(end, ms int64) (listedOffset, error) {
+	if end <= s.info.Start {
+		return listedOffset{}, nil
+	}
+	last, err := s.headerAt(end - 1)
+	if err != nil || last == nil || last.BaseOffset >= end || last.MaxTimestamp < 0 {
+		return listedOffset{}, err
+	}
+	return s.listOffset(min(last.MaxTimestamp, ms))
 }
 
 // confirmAllOlder returns errUnsupported unless the largest timestamp is below ms. A lookup without a result does not
@@ -86,7 +104,7 @@ func (s session) confirmAllOlder(ms int64) error {
 
 // LargestTimestamp returns the largest timestamp that the leader knows in the log and its offset, or -1 for both.
 func (p *Partition) LargestTimestamp(usage *scan.Usage) (commitlog.TimestampOffset, error) {
-	found, err := session{p, p.cluster.ctx, usage}.listOffset(maxTimestamp)
+	found, err := p.sessionWith(usage).listOffset(maxTimestamp)
 	if errors.Is(err, errUnsupported) {
 		return commitlog.TimestampOffset{Timestamp: record.NoTimestamp, Offset: -1}, nil
 	}

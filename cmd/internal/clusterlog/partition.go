@@ -5,140 +5,116 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
 )
 
-// Partition is the log of a partition, up to its high watermark at the time of [Cluster.Open].
+// Partition is the log of a partition, up to its high watermark at the time of [Cluster.Open]. That end moves only
+// because of compaction during a read, and in [Cluster.Follow].
 type Partition struct {
 	cluster   *Cluster
 	name      kafka.TopicPartition
 	readAhead *readAhead
 	position  int // in readAhead.partitions
 
-	// These fields do not change after open.
-	info      scan.Info
-	openEpoch int32 // the leader epoch of info.End, or -1
-	opened    bool
+	current atomic.Pointer[snapshot]
+	failure atomic.Pointer[error] // if set, no more requests are sent
 
-	checkedEpoch atomic.Int32          // the last leader epoch that is known to have all records below info.End
-	failure      atomic.Pointer[error] // if set, no more requests are sent
-	early        *stream               // started before its Read; guarded by readAhead.mu
+	// These fields are guarded by readAhead.mu.
+	early     *stream     // started before its Read
+	announced *scan.Query // of the next Read
 }
 
 // Info implements [scan.Source].
-func (p *Partition) Info() scan.Info { return p.info }
+func (p *Partition) Info() scan.Info { return p.current.Load().Info }
 
 // Err returns the reason why the partition could not be opened, or nil.
-func (p *Partition) Err() error { return p.info.Err }
+func (p *Partition) Err() error { return p.Info().Err }
 
 func (p *Partition) target() target.Target { return target.InCluster(p.name, p) }
 
-func (p *Partition) newSession() session { return session{p, p.cluster.ctx, new(scan.Usage)} }
+func (p *Partition) newSession() session { return p.sessionWith(new(scan.Usage)) }
+
+func (p *Partition) sessionWith(usage *scan.Usage) session {
+	return session{p, p.current.Load(), p.cluster.ctx, usage}
+}
 
 func (p *Partition) fail(err error) error {
 	p.failure.Store(&err)
 	return err
 }
 
-func (p *Partition) open() error {
-	s := p.newSession()
-	err := s.retry(func(r route) error {
-		end, err := r.offsets.do(s, r.epoch, latest)
-		if p.info.End, p.openEpoch = end.offset, r.epoch; err == nil && end.offset < 0 {
-			return kerr.OffsetNotAvailable
-		}
-		return err
+// ReadError is the failure of a read that has passed on everything before Offset.
+type ReadError struct {
+	Offset int64
+	Err    error
+}
+
+func (e *ReadError) Error() string { return fmt.Sprintf("cannot read offset %d: %v", e.Offset, e.Err) }
+func (e *ReadError) Unwrap() error { return e.Err }
+
+// Read implements [scan.Source]. It adds the offsets that it skips or cannot read to [Cluster.Omissions].
+func (p *Partition) Read(q scan.Query, emit func(batches []byte) error) error {
+	c := p.cluster
+	err := p.read(q, emit, func(x *omission) error {
+		c.omit(x.Omission)
+		return nil
 	})
-	if err == nil {
-		p.info.Start, p.info.Stable, err = s.currentOffsets()
+	switch failed, ok := errors.AsType[*ReadError](err); {
+	case !ok:
+	case errors.Is(err, errEmptyFetch) && failed.Offset < q.To && p.newSession().omitPossibleGap(failed.Offset, q.To):
+		q.Progress(q.To - failed.Offset)
+		return nil
+	case !c.following.Load():
+		p.omitUnread(failed.Offset, q.To)
 	}
-	p.checkedEpoch.Store(p.openEpoch)
-	p.opened = true
 	return err
 }
 
-// currentOffsets returns the log start offset and the last stable offset, each limited to the end of the search. It
-// fetches at that end, because ListOffsets checks neither the Read permission nor the topic id.
-func (s session) currentOffsets() (start, stable int64, err error) {
-	var f fetched
-	end := s.info.End
-	err = s.retry(func(r route) (err error) {
-		f, err = r.fetches.do(s, r.epoch, fetchQuery{offset: end, committed: true})
-		return err
-	})
-	if errors.Is(err, kerr.OffsetOutOfRange) {
-		_, err = s.startAfter(end)
-		return end, end, err
-	}
-	start, stable = f.LogStartOffset, f.LastStableOffset
-	if err == nil && start < 0 { // before Kafka 0.11, which also introduced transactions
-		var first listedOffset
-		first, err = s.listOffset(earliest)
-		start = max(first.offset, 0)
-	}
-	if stable < 0 {
-		stable = end
-	}
-	return min(start, end), min(max(start, stable), end), err
+// ReadAll is like [Partition.Read], but returns a [ReadError] instead of omitting anything.
+func (p *Partition) ReadAll(q scan.Query, emit func(batches []byte) error) error {
+	return p.read(q, emit, func(x *omission) error { return x.cause })
 }
 
-// startAfter returns the log start offset after the leader has rejected an offset as out of range. If the offset is not
-// below the start of the log, it must be past the end.
-func (s session) startAfter(offset int64) (int64, error) {
-	start, err := s.listOffset(earliest)
-	if err == nil && start.offset <= offset {
-		err = fmt.Errorf("%w, and now ends before offset %d", errTruncated, offset)
+// omitUnread reports the offsets [from, to), or all later ones if that range is empty.
+func (p *Partition) omitUnread(from, to int64) {
+	x := p.target().OmitOffsets(target.Unreadable, from, to, "offsets %d to %d were not read", from, to-1)
+	if to <= from {
+		x = p.target().OmitOffsets(target.Unreadable, from, -1, "the offsets from %d on were not read", from)
 	}
-	return start.offset, err
+	p.cluster.omit(x)
 }
 
-// checkTruncation verifies that a new leader has the records that the search began with (KIP-320). After an unclean
-// election, it may have other records at the same offsets.
-func (s session) checkTruncation(r route) error {
-	if !s.opened || s.openEpoch < 0 || r.epoch <= s.checkedEpoch.Load() {
-		return nil
-	}
-	end, err := r.epochEnds.do(s, r.epoch, s.openEpoch)
-	if errors.Is(err, errUnsupported) {
-		end = -1
-	} else if err != nil {
-		return err
-	}
-	if 0 <= end && end < s.info.End {
-		return fmt.Errorf("%w: the new leader lacks offsets %d to %d", errTruncated, end, s.info.End-1)
-	}
-	s.checkedEpoch.Store(r.epoch)
-	return nil
-}
-
-// findEpochEnds requests the end offset of a leader epoch for each call.
-func (b *broker) findEpochEnds(calls []*call[int32, int64]) error {
-	request := kmsg.NewPtrOffsetForLeaderEpochRequest()
-	request.ReplicaID = -1
-	topics, index := byTopic(calls)
-	for _, calls := range topics {
-		t := kmsg.OffsetForLeaderEpochRequestTopic{Topic: calls[0].name.Topic}
-		for _, c := range calls {
-			t.Partitions = append(t.Partitions, kmsg.OffsetForLeaderEpochRequestTopicPartition{
-				Partition: c.name.Partition, CurrentLeaderEpoch: c.leaderEpoch, LeaderEpoch: c.query})
-		}
-		request.Topics = append(request.Topics, t)
-	}
-	response, err := send[*kmsg.OffsetForLeaderEpochResponse](b, request)
-	if err != nil {
-		return err
-	}
-	for _, t := range response.Topics {
-		for _, p := range t.Partitions {
-			if c := index[t.Topic][p.Partition]; c != nil {
-				c.result, c.err = p.EndOffset, kerr.ErrorForCode(p.ErrorCode)
+func (p *Partition) read(q scan.Query, emit func([]byte) error, omit func(*omission) error) (err error) {
+	p.cluster.readers.Add(1)
+	defer p.cluster.readers.Add(-1)
+	s := p.readAhead.claim(p, q)
+	defer func() {
+		s.stop(q.Usage)
+		p.readAhead.learn(s, err)
+	}()
+	for done := q.From; ; {
+		select {
+		case <-q.Stopped:
+			return scan.ErrStop
+		case r, ok := <-s.results:
+			if !ok {
+				return s.err
 			}
+			if r.info != nil {
+				p.current.Store(r.info)
+			}
+			if err := emit(r.batches); err != nil {
+				return err
+			}
+			if r.omission != nil {
+				if err := omit(r.omission); err != nil {
+					return &ReadError{done, err}
+				}
+			}
+			q.Progress(min(r.next, q.To) - min(done, q.To))
+			done = r.next
 		}
 	}
-	return nil
 }

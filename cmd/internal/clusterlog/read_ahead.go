@@ -17,9 +17,11 @@ const (
 )
 
 // readAhead detects a caller that runs the same query on one partition after another, and starts the streams of the
-// following partitions early. A stream is used only if its query turns out to be right.
+// following partitions early. A stream is used only if its query turns out to be right. A caller whose queries
+// differ can announce them instead.
 type readAhead struct {
 	partitions []*Partition
+	offsets    int64 // of all partitions, when they were opened
 
 	mu             sync.Mutex
 	pattern        scan.Query // the last query, with open ends where it reached the ends of its log
@@ -29,21 +31,27 @@ type readAhead struct {
 	reserved       int64
 }
 
-func (p *Partition) endFor(q scan.Query) int64 {
-	if q.Committed {
-		return p.info.Stable
-	}
-	return p.info.End
+// Announce implements [scan.Source].
+func (p *Partition) Announce(q scan.Query) {
+	p.readAhead.mu.Lock()
+	defer p.readAhead.mu.Unlock()
+	p.announced = &q
 }
 
+func (p *Partition) endFor(q scan.Query) int64 { return p.current.Load().ReadableEnd(q.Committed) }
+
 func (a *readAhead) predict(p *Partition) scan.Query {
+	if p.announced != nil {
+		return *p.announced
+	}
 	q := a.pattern
-	q.From, q.To = max(q.From, p.info.Start), min(q.To, p.endFor(q))
+	q.From, q.To = max(q.From, p.Info().Start), min(q.To, p.endFor(q))
 	return q
 }
 
 func sameQuery(a, b scan.Query) bool {
-	return a.From == b.From && a.To == b.To && a.Committed == b.Committed && sameFilter(a, b)
+	return a.From == b.From && a.To == b.To && a.Committed == b.Committed && sameFilter(a, b) &&
+		a.ContinueTo == b.ContinueTo && a.Contiguous == b.Contiguous
 }
 
 // claim returns a running stream for a query.
@@ -58,20 +66,23 @@ func (a *readAhead) claim(p *Partition, q scan.Query) *stream {
 	}
 	close(s.claimed)
 	if p.cluster.readers.Load() == 1 {
-		a.follow(p, q)
+		a.startEarly(p, q)
 	}
+	p.announced = nil
 	return s
 }
 
-// follow updates the pattern and starts streams early.
-func (a *readAhead) follow(p *Partition, q scan.Query) {
+// startEarly updates the pattern and starts streams early.
+func (a *readAhead) startEarly(p *Partition, q scan.Query) {
 	for _, skipped := range a.partitions[min(a.position, p.position):p.position] {
 		a.discardUnless(skipped, scan.Query{}, q.Usage)
 	}
-	if p.position > a.position && sameQuery(q, a.predict(p)) {
+	if p.announced != nil {
+		a.pattern, a.window = scan.Query{}, maxWindow
+	} else if p.position > a.position && sameQuery(q, a.predict(p)) {
 		a.window = min(8*max(a.window, 1), maxWindow)
 	} else {
-		if a.pattern, a.window = q, 0; q.From == p.info.Start {
+		if a.pattern, a.window = q, 0; q.From == p.Info().Start {
 			a.pattern.From = 0
 		}
 		if q.To == p.endFor(q) {
@@ -133,7 +144,7 @@ func (a *readAhead) learn(s *stream, err error) {
 	a.bytesPerOffset = 0
 	if err == nil {
 		a.bytesPerOffset = float64(s.usage.LogBytes.Load()) / float64(s.query.To-s.query.From)
-	} else if errors.Is(err, errTimeout) {
+	} else if errors.Is(err, ErrTimeout) {
 		a.window = maxWindow
 	}
 }

@@ -43,16 +43,6 @@ func TestIrregularLog(t *testing.T) {
 	})
 }
 
-func TestGapAtTheEnd(t *testing.T) {
-	cases(t, releases, func(t *testing.T, b *fakeBroker, versions *kversion.Versions) {
-		defer within(t, 3*time.Second)()
-		b.write(-1, 1, 1)
-		b.versions, b.end = versions, 10
-		p := b.open()[0]
-		wantBatches(t, p, everything(p), 0)
-	})
-}
-
 func TestStartOfTimeRange(t *testing.T) {
 	type test struct {
 		versions  *kversion.Versions
@@ -64,6 +54,7 @@ func TestStartOfTimeRange(t *testing.T) {
 		"all are older":              {releases["newest"], 0, 61, nil},
 		"the first match is deleted": {releases["newest"], 2, 40, []int64{2, 3, 4}},
 		"no largest timestamp":       {releases["2.8"], 2, 40, []int64{2, 3, 4}},
+		"all are older, version 4":   {kversion.V2_1_0(), 0, 61, []int64{1, 2, 3, 4}},
 		"no time index":              {releases["0.10.0"], 0, 40, sequence(5)},
 		"a special timestamp":        {releases["newest"], 0, latest, sequence(5)},
 	}, func(t *testing.T, b *fakeBroker, c test) {
@@ -241,7 +232,7 @@ func TestFaultsDuringSearch(t *testing.T) {
 		"clean election":       {func(b *fakeBroker) { b.epoch, b.epochEnd = 1, 3 }, nil},
 		"unclean election":     {func(b *fakeBroker) { b.epoch, b.epochEnd = 1, 2 }, errTruncated},
 		"shorter log":          {func(b *fakeBroker) { b.end = 0 }, errTruncated},
-		"recreated topic":      {func(b *fakeBroker) { b.topicID[0]++ }, errRecreated},
+		"recreated topic":      {func(b *fakeBroker) { b.topicID[0]++ }, ErrRecreated},
 		"revoked permission":   {reject(kerr.TopicAuthorizationFailed), errForbidden},
 		"object storage error": {reject(kerr.UnknownServerError), nil},
 		"throttled":            {responses(3*time.Minute, throttle), nil},
@@ -250,6 +241,7 @@ func TestFaultsDuringSearch(t *testing.T) {
 			b.localStart = 3
 			time.AfterFunc(50*time.Second, func() { b.change(func() { b.localStart = 0 }) })
 		}, nil},
+		"empty fetches": {responses(30*time.Second, func(_ *kmsg.FetchResponse, f *fetched) { f.RecordBatches = nil }), nil},
 		"leader behind": {responses(30*time.Second, func(_ *kmsg.FetchResponse, f *fetched) {
 			f.RecordBatches, f.HighWatermark = nil, 1
 		}), nil},
@@ -267,6 +259,8 @@ func TestFaultsDuringSearch(t *testing.T) {
 			wantBatches(t, p, q, 1, 2)
 		} else if _, err := read(p, q); !errors.Is(err, c.want) {
 			t.Errorf("got %v, want %v", err, c.want)
+		} else {
+			wantOmissions(t, p, "unreadable 1 3")
 		}
 	})
 }

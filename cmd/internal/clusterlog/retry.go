@@ -15,19 +15,31 @@ import (
 
 // The failures that are final.
 var (
-	errUnknownTopic = errors.New("the topic does not exist, or this user has no permission to see it")
-	errForbidden    = errors.New("not authorized: this user needs Read permission on the topic")
-	errRecreated    = errors.New("the topic was deleted and created again during the search")
-	errTruncated    = errors.New("the log was truncated during the search")
-	errTimeout      = errors.New("gave up")
+	errUnknownTopic       = errors.New("the topic does not exist, or this user has no permission to see it")
+	errForbidden    error = forbiddenError{}
+	errTruncated          = errors.New("the log was truncated during the read")
+	// ErrRecreated means that the topic has another id than at the start.
+	ErrRecreated = errors.New("the topic was deleted and created again")
+	// ErrTimeout is added to a failure that was retried without success.
+	ErrTimeout = errors.New("gave up")
 )
+
+type forbiddenError struct{}
+
+func (forbiddenError) Error() string {
+	return "not authorized: this user needs Read permission on the topic"
+}
+func (forbiddenError) Unwrap() error { return kerr.TopicAuthorizationFailed }
+
+// ErrNoRecords means that fetch responses have neither records nor an error.
+var ErrNoRecords = errors.New("the broker returns no records")
 
 // The failures that are retried.
 var (
 	errOffline      = errors.New("the partition is offline: it has no leader")
-	errTopicDeleted = errors.New("the topic was deleted during the search")
-	errLeaderBehind = errors.New("the leader's high watermark is below the end offset of the search")
-	errEmptyFetch   = errors.New("the broker returns no records; if they are in object storage, it may be slow or down")
+	errTopicDeleted = errors.New("the topic was deleted during the read")
+	errLeaderBehind = fmt.Errorf("%w: its high watermark is below the end offset of the read", ErrNoRecords)
+	errEmptyFetch   = fmt.Errorf("%w; if they are in object storage, it may be slow or down", ErrNoRecords)
 	errThrottled    = errors.New("the broker throttles this client, which exceeds its quota")
 	// errDeferred means that the broker served other partitions of the request instead.
 	errDeferred = errors.New("the response had no room for the partition")
@@ -103,22 +115,27 @@ func retriable(err error) bool {
 		errNotInResponse, errNoResponse)
 }
 
-func (p *Partition) timeoutFor(err error) time.Duration {
-	timeout := p.cluster.admin.Timeout()
+func (s session) timeoutFor(err error) time.Duration {
+	timeout := s.cluster.Timeout
 	switch {
 	case errors.Is(err, errThrottled):
 		return throttledTimeouts * timeout
-	case errors.Is(err, errTopicDeleted), errors.Is(err, errOffline) && !p.opened:
+	case errors.Is(err, errTopicDeleted), errors.Is(err, errOffline) && !s.info.known,
+		s.cluster.following.Load() && isOutage(err): // the other partitions continue, and this one is tried again
 		return min(timeout, absentTimeout)
 	}
 	return timeout
 }
 
-func (p *Partition) giveUp(cause error, waited time.Duration) error {
-	err := fmt.Errorf("%w (%w after %s)", cause, errTimeout, waited.Round(time.Second))
-	if p.opened && isAny(cause, errOffline, errTopicDeleted, errNoResponse, kerr.NotLeaderForPartition) {
-		defer p.cluster.checkAll()
-		return p.fail(err)
+func isOutage(err error) bool {
+	return isAny(err, errOffline, errNoResponse, kerr.NotLeaderForPartition)
+}
+
+func (s session) giveUp(cause error, waited time.Duration) error {
+	err := fmt.Errorf("%w (%w after %s)", cause, ErrTimeout, waited.Round(time.Second))
+	if s.info.known && !s.cluster.following.Load() && (isOutage(cause) || errors.Is(cause, errTopicDeleted)) {
+		defer s.cluster.checkAll()
+		return s.fail(err)
 	}
 	return err
 }

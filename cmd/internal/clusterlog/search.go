@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/batchlog"
+	"tidemark/record"
 )
 
 const (
@@ -21,22 +22,26 @@ const (
 	sharedFetchBytes = 32 << 20
 	// maxPipelined limits the ranges of a partition that are fetched in one round trip.
 	maxPipelined = 64
+	// largeScanBytes is the threshold for Options.OnLargeScan.
+	largeScanBytes = 32 << 20
 )
 
 // search reads the offsets that the leader's indexes cannot exclude.
 func (s *stream) search() error {
 	q := s.query
-	if !q.Timed() && len(q.Keys) == 0 || q.To-q.From == 1 {
+	q.From, q.To = s.next, s.end
+	if !q.Timed() && len(q.Keys) == 0 || q.To-q.From == 1 || s.cluster.caughtUp.Load() {
 		return s.readRest()
 	}
 	for ; q.From < q.To; q.From = s.next {
 		found, err := s.candidates(q)
 		switch {
 		case errors.Is(err, errUnsupported):
-			return s.scanFromTime()
+			return s.scanTimeRange()
 		case errors.Is(err, kerr.OffsetOutOfRange):
 			err = s.skipOutOfRange(q.From)
 		case err == nil:
+			s.gaps = max(s.gaps, unknownGaps)
 			if err = s.readRanges(found.Ranges); err == nil {
 				s.advance(result{next: found.NextOffset})
 			}
@@ -48,65 +53,26 @@ func (s *stream) search() error {
 	return nil
 }
 
-// scanFromTime finishes the search with standard requests.
-func (s *stream) scanFromTime() error {
-	s.usage.Fallback.Store(true)
-	first, err := s.startOfTime(s.query.Earliest)
-	if err != nil {
-		return err
-	}
-	if first > s.next {
-		start, _, err := s.currentOffsets() // the lookup also passes over records that have just been deleted
-		if err != nil {
-			return err
-		}
-		s.skipDeleted(start)
-		if err := s.readMissedRemote(first); err != nil {
-			return err
-		}
-		s.advance(result{next: first})
-	}
-	return s.readRest()
-}
+func (s *stream) readRest() error { return s.scanUpTo(s.end) }
 
-// readMissedRemote reads the remote offsets that a timestamp lookup with the result first may have passed over. Kafka
-// searches only the first remote segment whose largest timestamp is large enough. If DeleteRecords has removed the
-// matches there, it continues in the local log. Only a remote result is therefore reliable, and the timestamp of the
-// last remote batch usually gives one that leaves just that batch to read.
-func (s *stream) readMissedRemote(first int64) error {
-	if s.info.Start == 0 {
+// scanUpTo reads all offsets before end. The first response shows roughly how many bytes that takes.
+func (s *stream) scanUpTo(end int64) error {
+	from := s.next
+	if from >= end {
 		return nil
 	}
-	local, err := s.listOffset(earliestLocal)
-	if errors.Is(err, errUnsupported) {
-		return nil
-	}
-	remote := protocol.OffsetRange{From: s.next, To: min(local.offset, s.query.To)}
-	if err != nil || remote.To <= remote.From || first < remote.To {
-		return err
-	}
-	last, err := s.fetch(fetchQuery{offset: remote.To - 1, maxBytes: usualBatchBytes})
-	if err != nil && !errors.Is(err, kerr.OffsetOutOfRange) {
-		return fmt.Errorf("cannot read offset %d: %w", remote.To-1, err)
-	}
-	var ms int64
-	for b, err := range batchlog.Split(last.RecordBatches) {
-		if err == nil && b.Header.BaseOffset < remote.To {
-			ms = max(ms, b.Header.MaxTimestamp)
+	if s.bytesPerOffset == 0 {
+		if err := s.readRanges([]protocol.OffsetRange{{From: from, To: from + 1}}); err != nil {
+			return err
 		}
 	}
-	found, err := s.listOffset(min(ms, s.query.Earliest))
-	if err != nil {
-		return err
+	// The estimate assumes that the other partitions have similar records, and that the same share of each is read.
+	share := float64(end-from) / float64(max(s.info.End-s.info.Start, 1))
+	bytes := int64(share * float64(s.readAhead.offsets) * s.bytesPerOffset)
+	if c := s.cluster; c.OnLargeScan != nil && bytes >= largeScanBytes && s.next < end {
+		c.largeScan.Do(func() { c.OnLargeScan(bytes) })
 	}
-	if found.offset < remote.To {
-		remote.From = max(remote.From, found.offset)
-	}
-	return s.readRanges([]protocol.OffsetRange{remote})
-}
-
-func (s *stream) readRest() error {
-	return s.readRanges([]protocol.OffsetRange{{From: s.next, To: s.query.To}})
+	return s.readRanges([]protocol.OffsetRange{{From: s.next, To: end}})
 }
 
 // readRanges reads ascending ranges, and skips the offsets between them. A size is 0 if it is unknown.
@@ -115,7 +81,7 @@ func (s *stream) readRanges(ranges []protocol.OffsetRange) error {
 		if err := s.ctx.Err(); err != nil {
 			return err
 		}
-		if min(ranges[0].To, s.query.To) <= s.next {
+		if min(ranges[0].To, s.end) <= s.next {
 			ranges = ranges[1:]
 			continue
 		}
@@ -149,7 +115,7 @@ func (s *stream) fetchRanges(ranges []protocol.OffsetRange) (fetches []*rangeFet
 		left = max(min(s.fetchBytes, sharedFetchBytes/max(s.cluster.readers.Load(), 1)), minFetchBytes)
 		s.fetchBytes = min(4*s.fetchBytes, maxFetchBytes)
 	}
-	if s.query.To-s.query.From == 1 {
+	if s.end-s.query.From == 1 {
 		left = usualBatchBytes
 	}
 	var running sync.WaitGroup
@@ -161,6 +127,9 @@ func (s *stream) fetchRanges(ranges []protocol.OffsetRange) (fetches []*rangeFet
 				break
 			}
 			f.maxBytes, f.mayGrow = left, claimed
+			if r.SizeBytes <= 0 && s.bytesPerOffset > 0 { // a fetch cannot name the offset at which to stop
+				f.maxBytes = int64(min(float64(left), minFetchBytes+s.bytesPerOffset*float64(r.To-f.offset)))
+			}
 		}
 		left, fetches = left-f.maxBytes, append(fetches, f)
 		running.Go(func() { f.fetched, f.err = s.fetch(f.fetchQuery) })
@@ -182,14 +151,16 @@ func (s *stream) accept(f *rangeFetch) error {
 	switch {
 	case errors.Is(f.err, kerr.OffsetOutOfRange):
 		return s.skipOutOfRange(f.offset)
+	case s.next >= s.end:
+		return nil
 	case f.err != nil:
-		return fmt.Errorf("cannot read offset %d: %w", f.offset, f.err)
+		return f.err
 	case len(f.RecordBatches) == 0:
-		s.advance(result{next: s.query.To})
+		s.skipConfirmedGap()
 		return nil
 	}
 	r, aborted := result{batches: f.RecordBatches[:0], next: s.next}, NewAbortFilter(f.AbortedTransactions)
-	end := int64(0) // of the previous batch
+	first, end := f.offset, int64(0) // of the batches so far
 	for b, err := range batchlog.Split(f.RecordBatches) {
 		if err != nil && (end > f.offset || s.next > f.offset) {
 			end = max(end, s.next)
@@ -201,26 +172,39 @@ func (s *stream) accept(f *rangeFetch) error {
 		if b.Header.BaseOffset < end { // the checksum does not cover the base offset
 			return fmt.Errorf("the log is corrupt: offset %d follows offset %d", b.Header.BaseOffset, end-1)
 		}
-		end, f.wholeBytes = b.Header.NextOffset(), f.wholeBytes+int64(len(b.Bytes))
-		if !aborted.Aborted(&b.Header) && end > r.next && r.next < s.query.To {
+		first, end, f.wholeBytes = min(first, b.Header.BaseOffset), b.Header.NextOffset(), f.wholeBytes+int64(len(b.Bytes))
+		if isAborted := aborted.Aborted(&b.Header); s.acceptBatch(r.next, &b.Header) && !isAborted {
 			r.batches = append(r.batches, b.Bytes...) // in place
 		}
 		r.next = max(r.next, end)
 	}
 	if end <= f.offset {
-		return fmt.Errorf("cannot read offset %d: the broker returns only earlier offsets", f.offset)
+		return errors.New("the broker returns only earlier offsets")
 	}
+	s.bytesPerOffset = float64(f.wholeBytes) / float64(end-first)
 	s.advance(r)
 	return nil
+}
+
+// acceptBatch reports whether a batch is new and belongs to the pass, which has reached the offset next.
+func (s *stream) acceptBatch(next int64, h *record.Header) bool {
+	if h.NextOffset() <= max(next, s.batchEnd) || next >= s.end {
+		return false
+	}
+	if s.gaps = max(s.gaps, gapsAt(next, h)); h.Count >= 0 && h.BaseOffset >= s.end {
+		return false
+	}
+	s.batchEnd = h.NextOffset()
+	return true
 }
 
 // skipCorrupt reports the batch at s.next and moves past it. If its header is doubtful, it skips only one offset, and
 // the broker's index decides where the next batch begins.
 func (s *stream) skipCorrupt(b batchlog.Batch, cause error) error {
-	if len(b.Bytes) == 0 {
-		return fmt.Errorf("cannot read offset %d: %w", s.next, cause)
+	if cause = fmt.Errorf("%w: %w", cause, kerr.CorruptMessage); len(b.Bytes) == 0 {
+		return cause
 	}
-	r := result{next: s.next + 1, omission: new(s.target().OmitCorrupt())}
+	r := result{next: s.next + 1, omission: &omission{s.target().OmitCorrupt(), cause}}
 	if h := b.Header; h.BaseOffset <= s.next && h.Count == h.LastOffsetDelta()+1 {
 		r.next = max(r.next, h.NextOffset())
 	}
@@ -238,8 +222,9 @@ func (s *stream) skipOutOfRange(offset int64) error {
 
 // skipDeleted moves the stream to the log start offset if it is before it.
 func (s *stream) skipDeleted(start int64) {
-	if start = min(start, s.query.To); start > s.next {
-		s.advance(result{next: start, omission: new(s.target().OmitOffsets(target.Gap, s.next, start,
-			"offsets %d to %d were deleted during the search, by retention or DeleteRecords", s.next, start-1))})
+	if start = min(start, s.end); start > s.next {
+		cause := fmt.Errorf("offsets %d to %d were deleted during the search, by retention or DeleteRecords", s.next, start-1)
+		x := s.target().OmitOffsets(target.Gap, s.next, start, "%v", cause)
+		s.advance(result{next: start, omission: &omission{x, cause}})
 	}
 }

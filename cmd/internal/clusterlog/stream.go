@@ -19,56 +19,39 @@ type stream struct {
 	reserved int64 // of the read-ahead memory; guarded by readAhead.mu
 
 	// These fields belong to the goroutine.
-	next       int64    // all offsets before it were read or excluded
-	held       []result // not sent yet
-	allowance  int64    // the bytes that the stream may still fetch before it is claimed
-	fetchBytes int64    // the size of the next fetch afterwards
+	next           int64    // all offsets before it were read or excluded
+	end            int64    // of the current pass
+	batchEnd       int64    // of the last batch that was accepted, which may be past end
+	gaps           gaps     // of the current pass
+	bytesPerOffset float64  // in the last response
+	held           []result // not sent yet
+	allowance      int64    // the bytes that the stream may still fetch before it is claimed
+	fetchBytes     int64    // the size of the next fetch afterwards
 }
 
 type result struct {
 	batches  []byte
 	next     int64
-	omission *target.Omission
+	omission *omission
+	info     *snapshot // set if the stream continues past the previous one
 }
 
-// Read implements [scan.Source].
-func (p *Partition) Read(q scan.Query, emit func(batches []byte) error) (err error) {
-	p.cluster.readers.Add(1)
-	defer p.cluster.readers.Add(-1)
-	s := p.readAhead.claim(p, q)
-	defer func() {
-		s.stop(q.Usage)
-		p.readAhead.learn(s, err)
-	}()
-	for done := q.From; ; {
-		select {
-		case <-q.Stopped:
-			return scan.ErrStop
-		case r, ok := <-s.results:
-			if !ok {
-				return s.err
-			}
-			if err := emit(r.batches); err != nil {
-				return err
-			}
-			if r.omission != nil {
-				p.cluster.omit(*r.omission)
-			}
-			q.Progress(r.next - done)
-			done = r.next
-		}
-	}
+type omission struct {
+	target.Omission
+	cause error
 }
 
 func (p *Partition) newStream(q scan.Query, allowance int64) *stream {
 	s := &stream{session: p.newSession(), query: q, claimed: make(chan struct{}), results: make(chan result),
-		reserved: allowance, next: q.From, allowance: allowance, fetchBytes: max(allowance, minFetchBytes)}
+		reserved: allowance, next: q.From, end: q.To, allowance: allowance, fetchBytes: max(allowance, minFetchBytes)}
 	s.ctx, s.cancel = context.WithCancel(s.ctx)
 	return s
 }
 
 func (s *stream) run() {
-	s.err = s.search()
+	if err := s.searchAndContinue(); err != nil {
+		s.err = &ReadError{s.next, err}
+	}
 	s.flush()
 	if s.ctx.Err() != nil { // results may have been dropped
 		s.err = s.ctx.Err()
@@ -94,7 +77,7 @@ func (s *stream) isClaimed() bool {
 // advance moves the stream to r.next and passes on the result. It waits for the reader, unless the stream may read
 // further ahead.
 func (s *stream) advance(r result) {
-	s.next = min(max(s.next, r.next), s.query.To)
+	s.next = min(max(s.next, r.next), s.end)
 	r.next = s.next
 	s.held = append(s.held, r)
 	if s.isClaimed() || s.allowance < usualBatchBytes {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/clusterlog"
 )
 
 const help = `Copy-topic reads the records that a topic currently has, and writes them to a topic in another
@@ -21,6 +22,7 @@ deleted topic into a running cluster.
 
 Records keep their partition, order, key, value, headers and timestamp. They get new offsets
 and are written outside any transaction. Configs and consumer group offsets are not copied.
+If compaction may have replaced records during the copy, the newer records are copied too.
 
 Create the target topic first, with at least as many partitions. Its retention applies to the
 original timestamps, and message.timestamp.type=LogAppendTime would overwrite them.
@@ -89,9 +91,6 @@ func Command(env *cli.Env) *cobra.Command {
 	return cmd
 }
 
-// maxResponseBytes is the client library's maximum. A fetch response includes its first batch regardless of size.
-const maxResponseBytes = 1 << 30
-
 // loadSettings uses the default config file only for a cluster whose address it lists, because it could belong to
 // either one.
 func (o options) loadSettings(env *cli.Env) (source, target cli.Properties, err error) {
@@ -118,7 +117,7 @@ func (o options) targetConnection() cli.Connection {
 
 func connect(env *cli.Env, kind cli.ClientKind, settings cli.Properties) (*kgo.Client, error) {
 	settings["client.id"] = settings.Get("client.id", "copy-topic")
-	return cli.NewClient(env, kind, settings, kgo.BrokerMaxReadBytes(maxResponseBytes))
+	return cli.NewClient(env, kind, settings)
 }
 
 func (o options) run(ctx context.Context, env *cli.Env) error {
@@ -146,8 +145,8 @@ func (o options) run(ctx context.Context, env *cli.Env) error {
 	o.targetConnection().Announce(env, to["bootstrap.servers"])
 	o.from, o.to = from["bootstrap.servers"], to["bootstrap.servers"]
 	c := &copier{options: o, env: env, lastProgress: env.Now(),
-		source: &topic{client: reader, name: o.topic, timeout: o.timeout, advise: env.Advise},
-		target: &topic{client: writer, name: o.as, timeout: o.timeout, advise: env.Advise}}
+		source: &topic{client: reader, name: o.topic, timeout: o.timeout, env: env, settings: from},
+		target: &topic{client: writer, name: o.as, timeout: o.timeout, env: env, settings: to}}
 	ctx, exitStatus := cli.Interruptible(ctx)
 	complete := c.copyTopic(ctx)
 	if status := exitStatus(1); !complete {
@@ -158,15 +157,23 @@ func (o options) run(ctx context.Context, env *cli.Env) error {
 
 // copyTopic prints its own results and errors.
 func (c *copier) copyTopic(ctx context.Context) (complete bool) {
-	if err := c.plan(ctx); err != nil {
+	var reader *clusterlog.Cluster
+	err := c.plan(ctx)
+	if err == nil {
+		reader, err = c.source.connectReader(ctx)
+	}
+	if err != nil {
 		c.env.Advise("nothing was copied: %v", orInterrupted(ctx, err))
 		return false
+	}
+	defer reader.Close()
+	for _, p := range c.partitions {
+		p.log = c.source.open(reader, p.id, p.remaining())
 	}
 	if from, to := len(c.source.offsets), len(c.target.offsets); from < to {
 		c.env.Advise("the source has only %d of the %d partitions of topic %s, so the others get no records", from, to, c.as)
 	}
 	var failed *partition
-	var err error
 	for _, p := range c.partitions {
 		if err == nil {
 			failed, err = p, c.copyPartition(ctx, p)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/clusterlog"
 	"tidemark/record"
 )
 
@@ -31,8 +32,9 @@ type copier struct {
 type partition struct {
 	checkpoint
 	id      int32
-	end     int64       // end offset in the source, exclusive
-	skipped offsetRange // offsets skipped by --start-offsets
+	log     *clusterlog.Partition // in the source
+	end     int64                 // end offset in the source, exclusive
+	skipped offsetRange           // offsets skipped by --start-offsets
 }
 
 func (p *partition) remaining() offsetRange { return offsetRange{p.Next, p.end} }
@@ -50,13 +52,17 @@ func (c *copier) copyPartition(ctx context.Context, p *partition) error {
 	if p.Pending != nil { // compaction has removed its records from the source
 		p.Producer, p.Pending = nil, nil
 	}
-	if err := c.copyUpTo(ctx, p, p.end, c.batchBytes); err != nil || p.Records == 0 {
+	end := int64(math.MaxInt64)
+	if c.source.cluster == c.target.cluster && c.topic == c.as {
+		end = p.end // the later records are the copies
+	}
+	if err := c.copyUpTo(ctx, p, end, c.batchBytes); err != nil || p.Records == 0 {
 		return err
 	}
 	return c.saveCheckpoint(ctx, p.id, p.checkpoint)
 }
 
-// copyUpTo copies the records in [p.Next, end).
+// copyUpTo copies the records in [p.Next, min(end, p.end)). Compaction during the copy can raise p.end.
 func (c *copier) copyUpTo(ctx context.Context, p *partition, end int64, batchBytes int) error {
 	var buffered []sourceRecord
 	var size int
@@ -65,7 +71,7 @@ func (c *copier) copyUpTo(ctx context.Context, p *partition, end int64, batchByt
 		buffered, size = buffered[:0], 0
 		return c.write(ctx, p, records)
 	}
-	err := c.eachRecord(ctx, p, offsetRange{p.Next, end}, func(r sourceRecord) error {
+	err := c.eachRecord(p, offsetRange{p.Next, end}, func(r sourceRecord) error {
 		if size+r.size > batchBytes {
 			if err := flush(); err != nil {
 				return err
@@ -74,20 +80,23 @@ func (c *copier) copyUpTo(ctx context.Context, p *partition, end int64, batchByt
 		buffered, size = append(buffered, r), size+r.size
 		return nil
 	})
+	p.end = p.log.Info().ReadableEnd(!p.Uncommitted)
 	if err == nil || p.Pending == nil { // flush after a failed fetch too, but never resend a partial pending batch
 		err = cmp.Or(flush(), err)
 	}
 	if err == nil {
-		p.Next = max(p.Next, end)
+		p.Next = max(p.Next, min(end, p.end))
 	}
 	return err
 }
 
-func (c *copier) eachRecord(ctx context.Context, p *partition, r offsetRange, visit func(sourceRecord) error) error {
+func (c *copier) eachRecord(p *partition, r offsetRange, visit func(sourceRecord) error) error {
 	var it record.Iterator
 	defer it.Close()
-	return c.source.eachBatch(ctx, p.id, r, !p.Uncommitted, func(b fetchedBatch) error {
-		if b.skip {
+	q := queryFor(r)
+	q.To, q.Committed = min(r.end, p.end), !p.Uncommitted
+	return c.source.eachBatch(p.log, q, func(b fetchedBatch) error {
+		if b.IsControl() {
 			return nil
 		}
 		err := it.Reset(b.data, record.IterOptions{MaxBytes: math.MaxInt32})

@@ -19,6 +19,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/broker/ids"
+	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/tidemarktest"
 )
@@ -165,6 +166,33 @@ func TestEmptyFetchesFailTheCopy(t *testing.T) {
 	f.Inject(kmsg.Fetch, tidemarktest.Fault{After: true, Hook: withoutRecords})
 	f.fails("--timeout 1ms --json", "in-0: fetch offset 0: no progress", "nothing was written",
 		`"partition":1,"records":0,"unacknowledgedRecords":0,"startOffset":0,"nextOffset":0,"endOffset":6`)
+}
+
+func TestCopyContinuesAfterCompaction(t *testing.T) {
+	f := newFixture(t, nil)
+	client := f.client()
+	f.produce(client, kgo.KeyStringRecord("a", "old"))
+	f.produce(client, kgo.KeyStringRecord("b", "kept"))
+	f.Inject(kmsg.Fetch, tidemarktest.Fault{After: true, Times: 1,
+		Hook: func(_ context.Context, r *tidemarktest.Request) kmsg.Response {
+			f.produce(client, kgo.KeyStringRecord("a", "new"))
+			p := &r.Response.(*kmsg.FetchResponse).Topics[0].Partitions[0]
+			_, _, p.RecordBatches, _ = record.NextEntry(p.RecordBatches)
+			return r.Response
+		}})
+	f.succeeds("--json", `"nextOffset":3,"endOffset":3`)
+	f.expectTarget("kept", "new")
+}
+
+func TestCopyStopsAtRecordsThatAreDeletedMeanwhile(t *testing.T) {
+	f := newFixture(t, nil)
+	f.fill()
+	f.Inject(kmsg.DescribeConfigs, tidemarktest.Fault{After: true, Times: 1,
+		Hook: func(_ context.Context, r *tidemarktest.Request) kmsg.Response {
+			f.deleteBefore("in", 2)
+			return r.Response
+		}})
+	f.fails("", "offsets 0 to 1 were deleted", "nothing was written")
 }
 
 func TestBatchInDoubtIsResentOnlyIfMissing(t *testing.T) {

@@ -86,7 +86,15 @@ const notFound = -1
 func (t *topic) findBatch(ctx context.Context, partition int32, r offsetRange, p producer,
 ) (offset int64, others bool, err error) {
 	offset = notFound
-	err = t.eachBatch(ctx, partition, r, false, func(b fetchedBatch) error {
+	if r.empty() {
+		return offset, false, nil
+	}
+	reader, err := t.connectReader(ctx)
+	if err != nil {
+		return offset, false, err
+	}
+	defer reader.Close()
+	err = t.eachBatch(t.open(reader, partition, r), queryFor(r), func(b fetchedBatch) error {
 		if offset == notFound && p.sent(b) {
 			offset = b.BaseOffset
 		} else {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/cmd/internal/clusterlog"
 )
 
 const progressInterval = 10 * time.Second
@@ -36,7 +38,7 @@ func (c *copier) reportProgress(p *partition) {
 // report prints the progress of a partition. Without --json, standard output lists only the finished partitions.
 func (c *copier) report(p *partition) {
 	r := result{Type: "copy", Topic: c.as, Partition: p.id, Records: p.Records, StartOffset: p.Start, NextOffset: p.Next,
-		EndOffset: c.source.offsets[p.id].end, Skipped: p.skipped.end - p.skipped.start}
+		EndOffset: max(c.source.offsets[p.id].end, p.end), Skipped: p.skipped.end - p.skipped.start}
 	name := fmt.Sprintf("%s-%d", c.as, p.id)
 	if !p.remaining().empty() {
 		c.env.Advise("%s: incomplete: records copied: %d; source %v remain", name, p.Records, p.remaining())
@@ -78,16 +80,16 @@ func (c *copier) advise(failed *partition, err error) {
 			failed.Next+1)
 	case errors.Is(err, kerr.CorruptMessage):
 		c.env.Advise("tidemark log verify shows the corrupt offsets of the source, and --start-offsets skips them")
-	case errors.Is(err, errEmptyFetch) && failed.Pending == nil: // a pending batch shows that records remain
+	case errors.Is(err, clusterlog.ErrNoRecords) && failed.Pending == nil: // a pending batch shows that records remain
 		c.env.Advise("check the source with tidemark log verify; only if %s-%d has no records from that offset on, skip "+
-			"the gap with --start-offsets %d=%d", c.topic, failed.id, failed.id, failed.end)
+			"the offset gap with --start-offsets %d=%d", c.topic, failed.id, failed.id, failed.end)
 	case denied(err):
 		c.env.Advise("the copy needs Read on topic %s at %s, and Write on topic %s at %s", c.topic, c.from, c.as, c.to)
 	}
 	switch {
 	case !c.mayHaveWritten():
 		c.env.Advise("nothing was written to topic %s", c.as)
-	case errors.Is(err, errRecreated):
+	case errors.Is(err, clusterlog.ErrRecreated):
 	case c.checkpoints != nil && c.noIdempotence:
 		c.env.Advise("to resume, run the same command again")
 	case c.checkpoints != nil:

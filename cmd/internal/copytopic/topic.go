@@ -12,17 +12,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/clusterlog"
 	"tidemark/internal/base/await"
 )
 
-var errRecreated = errors.New("the topic was deleted and created again")
-
 // topic is the source or the target of a copy.
 type topic struct {
-	client  *kgo.Client
-	name    string
-	timeout time.Duration // how long a request is retried
-	advise  func(format string, args ...any)
+	client   *kgo.Client
+	name     string
+	timeout  time.Duration // how long a request is retried
+	env      *cli.Env
+	settings cli.Properties
 
 	cluster string
 	id      kadm.TopicID
@@ -73,7 +73,7 @@ func (t *topic) findLeaders(ctx context.Context) error {
 	case len(found.Partitions) == 0:
 		return kerr.UnknownTopicOrPartition
 	case t.leaders != nil && found.ID != t.id:
-		return errRecreated
+		return clusterlog.ErrRecreated
 	}
 	t.cluster, t.id, t.leaders = metadata.Cluster, found.ID, found.Partitions
 	return nil
@@ -120,8 +120,8 @@ func (t *topic) retry(ctx context.Context, request func() error) error {
 		if time.Now().After(deadline) {
 			return fmt.Errorf("no progress for %s (--timeout): %w", t.timeout, err)
 		}
-		if await.Sleep(ctx, cli.Backoff(tries)) && errors.Is(t.findLeaders(ctx), errRecreated) {
-			return errRecreated
+		if await.Sleep(ctx, cli.Backoff(tries)) && errors.Is(t.findLeaders(ctx), clusterlog.ErrRecreated) {
+			return clusterlog.ErrRecreated
 		}
 	}
 	return ctx.Err()

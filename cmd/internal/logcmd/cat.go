@@ -35,6 +35,12 @@ With --newest, cat prints only the newest matching record of the key in each top
 is a tombstone. That is the record with the highest offset in its partition. If several
 partitions have the key, the largest timestamp among these records decides.
 
+With --last N, cat prints the last N matching records of each partition.
+
+With --follow, cat then waits for new records in a running cluster, also in partitions that are
+added later. It ends with Ctrl-C, when its output is closed, or when every partition has
+reached --limit. For new records only, add --last 0.
+
 With --sort time, cat merges all partitions and topics by timestamp, and --limit applies to
 the merged result. The output starts when the search has ended. A large result is sorted in a
 temporary file in TMPDIR.
@@ -58,6 +64,7 @@ const catExample = `  tidemark log cat --from 1000 --to 1100 /var/lib/kafka/orde
   tidemark log cat --from "time:2h ago" --grep 'error|fatal' /var/lib/kafka/logs-3
   tidemark log cat --key-equals a+b@example.org --topic users --newest /var/lib/kafka
   tidemark log cat --bootstrap-server kafka1:9092 --topic orders,payments --key-equals order-4711 --sort time
+  tidemark log cat --bootstrap-server kafka1:9092 --topic orders --last 10 --follow
   tidemark log cat --decode --grep '"country":"NO"' /var/lib/kafka/orders-0
   tidemark log cat --format json --isolation read_committed --limit 10 /var/lib/kafka/orders-0`
 
@@ -67,6 +74,7 @@ type catOptions struct {
 	limit                                        int64
 	control, newest, explain, headers            bool
 	decodeFlags
+	tailFlags
 }
 
 func (a *catOptions) committed() bool   { return a.isolation == "read_committed" }
@@ -101,6 +109,7 @@ func catCommand(o *options) *cobra.Command {
 	f.BoolVar(&a.headers, "headers", false, "show the headers in text and hex output")
 	f.BoolVar(&a.control, "control", false, "show control records too")
 	a.addTo(c)
+	a.addTailFlags(c)
 	a.addExplainFlag(c)
 	o.addClusterFlags(c)
 	noFiles(c, "from", "to", "key", "key-equals", "key-hex", "grep", "limit")
@@ -144,9 +153,16 @@ func (a *catOptions) check() error {
 }
 
 func (o *options) cat(args []string, a catOptions) error {
-	if err := cmp.Or(a.check(), o.checkFormat(a)); err != nil {
+	if err := cmp.Or(a.check(), o.checkFormat(a), o.checkTailFlags(a)); err != nil {
 		return err
 	}
+	if a.follow {
+		return o.untilStopped(func() error { return o.printRecords(args, a) })
+	}
+	return o.printRecords(args, a)
+}
+
+func (o *options) printRecords(args []string, a catOptions) error {
 	in, err := o.openRecords(args)
 	if err != nil {
 		return err
@@ -160,7 +176,7 @@ func (o *options) cat(args []string, a catOptions) error {
 			return errors.Join(inspect.Print(o.fs, s.target, s.config, s.wanted, s.registry, to), out.Flush())
 		})
 	})
-	if err = cmp.Or(out.Flush(), err); err != nil || out.used || o.clusterIncomplete() {
+	if err = cmp.Or(out.Flush(), err); err != nil || out.used || a.follow || o.clusterIncomplete() {
 		return err
 	}
 	o.explainEmptyRange(in, a, in.targets...)

@@ -101,6 +101,11 @@ func TestSearchFlagsThatConflict(t *testing.T) {
 		"cat --newest --key-equals a --limit 1 dir": "one record for each topic",
 		"cat --key-equals a --key-equals b dir":     "specify one key",
 		"cat --key-equals a --key-hex 00 dir":       "only one of",
+		"cat --follow dir":                          "needs a running cluster",
+		"cat --follow --to 5" + cluster:             "has no end",
+		"cat --last -1 dir":                         "0 or more",
+		"cat --last 1 --newest --key-equals a dir":  "--last or --follow",
+		"cat --max-lateness 5" + cluster:            "such as 0s",
 		"cat --sort key dir":                        "offset or time",
 	} {
 		expectLog(t, command, 2, advice)

@@ -37,7 +37,7 @@ func (o *options) recordOutput(a catOptions) io.Writer {
 
 func (o *options) recordFormat(a catOptions, in input, t target.Target) inspect.Format {
 	p := recordPrinter{target: t, zone: in.zone, headers: a.headers}
-	if len(in.targets) > 1 || o.live.incomplete {
+	if len(in.targets) > 1 || o.live.incomplete || o.live.addedPartitions {
 		p.prefix = printable.Line(t.Name()) + "\t"
 	}
 	switch {

@@ -19,8 +19,9 @@ import (
 // clusterConnection is the cluster of --bootstrap-server. It is zero until a subcommand opens its targets.
 type clusterConnection struct {
 	*clusterlog.Cluster
-	incomplete     bool   // a selected topic, partition or batch cannot be read
-	isolationLevel string // in --command-config
+	incomplete      bool   // a selected topic, partition or batch cannot be read
+	addedPartitions bool   // by --follow
+	isolationLevel  string // in --command-config
 
 	registry *registryclient.Client // may also be set for directories
 }
@@ -51,6 +52,7 @@ func (o *options) clusterTargets() ([]target.Target, error) {
 	if o.live.Cluster, err = clusterlog.Connect(o.ctx, o.env, settings); err != nil {
 		return nil, fmt.Errorf("--bootstrap-server %s: %w", o.cluster.bootstrap, err)
 	}
+	o.live.MaxLateness = o.cluster.maxLateness
 	selected, err := o.selectInCluster()
 	if err != nil {
 		return nil, err

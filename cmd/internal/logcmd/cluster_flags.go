@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -12,15 +13,17 @@ import (
 
 // clusterHelp is part of the help of each command that calls addClusterFlags.
 const clusterHelp = `With --bootstrap-server instead of DIR, the command reads a running Tidemark or Kafka cluster,
-up to the high watermarks at its start. It needs Read permission on the topics. It joins no
-group, commits no offsets and creates no topic. If a topic does not exist, or a partition is
-offline, forbidden or corrupt, it reports that, reads the others, and exits with 2.
+up to the high watermarks at its start. If compaction may have replaced records meanwhile, it
+also reads the newer ones. It needs Read permission on the topics. It joins no group, commits
+no offsets and creates no topic. If a topic does not exist, or a partition is offline,
+forbidden or corrupt, it reports that, reads the others, and exits with 2.
 Without DIR, the address can also come from bootstrap.servers in the client settings.`
 
 // clusterFlags select a running cluster instead of directories and buckets.
 type clusterFlags struct {
 	bootstrap, clientConfig string
 	settings                cli.Properties // nil until they are loaded
+	maxLateness             *time.Duration // nil if not given
 }
 
 // clientSettings loads the client settings once, and takes the address from them unless it was given.
@@ -49,6 +52,9 @@ func (o *options) addClusterFlags(c *cobra.Command) {
 	c.Flags().StringVar(&o.cluster.clientConfig, "command-config", "", cli.ConfigFlagHelp)
 	noFiles(c, "bootstrap-server")
 	c.Long += "\n\n" + clusterHelp
+	if c.Flags().Lookup("to") != nil {
+		o.addLatenessFlag(c)
+	}
 	c.Args = o.checkSource
 }
 

@@ -24,6 +24,8 @@ Use --from and --to to select records as in "tidemark log cat". The export is co
 runs from the batch with the first selected record to the batch with the last. For a time
 range, the command reports how many records from outside the range are therefore included.
 
+A partition without records in the range is skipped. The command fails if all are.
+
 Batches with an invalid checksum are skipped and counted. An existing directory is never
 overwritten. A new directory has the suffix .part until it is complete. The export fails if
 OUT is a log directory whose checkpoint would make a broker drop exported records.
@@ -87,12 +89,23 @@ func (o *options) export(args []string, a catOptions, out string) error {
 	if a.format == "parquet" {
 		write = o.exportParquet
 	}
-	return o.scanEach("export", args, in, a, func(s partitionScan) error {
+	empty := 0
+	err = o.scanEach("export", args, in, a, func(s partitionScan) error {
 		if name := s.target.Name(); name != filepath.Base(name) { // the name may come from a broker
 			return fmt.Errorf("%q is not a valid topic name", s.target.Topic)
 		}
-		return write(s, out)
+		err := write(s, out)
+		if errors.Is(err, export.ErrEmptyRange) && len(in.targets) > 1 {
+			fmt.Fprintf(o.env.Stderr, "note: %s is skipped because it has nothing to export\n", s.target.Name())
+			empty++
+			return nil
+		}
+		return err
 	})
+	if empty > 0 && empty == len(in.targets) {
+		return export.ErrEmptyRange
+	}
+	return err
 }
 
 func (o *options) exportLog(from partitionScan, out string) error {

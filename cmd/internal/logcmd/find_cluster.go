@@ -29,6 +29,7 @@ func (o *options) findInCluster(in input, q inspect.Query, explain bool) error {
 	_ = running.Wait() // Finish returns the errors
 	return o.printLookups(in, q, func(t target.Target) (*inspect.FindResult, error) {
 		lookup := lookups[position[t.Name()]]
+		lookups[position[t.Name()]] = nil // so that its record is freed
 		f, err := lookup.Finish(bar.add)
 		if explain {
 			explanations = append(explanations, explainScan(t, &lookup.Usage, nil))

@@ -35,20 +35,35 @@ func (o *options) scanEach(what string, args []string, in input, a catOptions, r
 		return err
 	}
 	keys := keySearch{options: o, text: a.keyEquals, byName: map[string]*topicKeys{}}
+	wanted.Omit = func(x target.Omission) { o.omit(x) }
+	o.needOffsets(wanted.FromOffset, wanted.ToOffset)
+	o.announceCost(in, a, wanted)
+	newScan := func(t target.Target) partitionScan {
+		config, _ := in.settings.Topic(t)
+		s := partitionScan{t, config, wanted, registry, func() { o.explainEmptyRange(in, a, t) }}
+		if a.explain {
+			s.wanted.Usage = new(scan.Usage)
+		}
+		return keys.prepare(s)
+	}
+	if a.follow {
+		(&subscriber{o: o, newScan: newScan, read: read, caughtUp: keys.reportSkipped}).follow(in, a)
+		return registry.Err()
+	}
 	var explanations []scanExplanation
 	defer func() { o.printExplanations(explanations, o.json || a.format == "json") }()
 	bar := o.startProgress(what, in.targets)
 	defer bar.end()
-	wanted.Progress, wanted.Omit = bar.add, func(x target.Omission) { o.omit(x) }
-	o.needOffsets(wanted.FromOffset, wanted.ToOffset)
+	wanted.Progress = bar.add
+	scanOf := o.planScans(in, a, newScan)
 	err = o.eachPartition(in.targets, func(t target.Target) error {
-		config, _ := in.settings.Topic(t)
+		var s partitionScan
 		if a.explain {
-			wanted.Usage = new(scan.Usage)
 			cost := o.tiers.measure(t)
-			defer func() { explanations = append(explanations, explainScan(t, wanted.Usage, cost())) }()
+			defer func() { explanations = append(explanations, explainScan(t, s.wanted.Usage, cost())) }()
 		}
-		return read(keys.prepare(partitionScan{t, config, wanted, registry, func() { o.explainEmptyRange(in, a, t) }}))
+		s, err := scanOf(t)
+		return cmp.Or(err, read(s))
 	})
 	if err == nil {
 		keys.reportSkipped()

@@ -73,7 +73,7 @@ func (l *Log) readSamples(ctx context.Context, from, to int64, o ReadOptions, fn
 		}
 		var log scan.Log = l.Reader
 		if l.source != nil {
-			log = scan.FromSource(l.source)
+			log, options.ToOffset = scan.FromSource(l.source), &l.End
 		}
 		err = scan.Records(log, options, newSampler, func(s *sampler) error {
 			fn(s.samples)

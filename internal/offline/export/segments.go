@@ -76,12 +76,30 @@ func Segments(fsys vfs.FS, t target.Target, cfg commitlog.Config, o inspect.CatO
 	if err := x.makeDir(); err != nil {
 		return nil, err
 	}
-	options.Range = scan.Range{FromOffset: &c.From, ToOffset: &c.To}
+	options.Range, options.Window = scan.Range{ToOffset: &c.To}, &scan.Window{From: c.From, To: c.To, Contiguous: true}
+	if o.ToTime == nil || *o.ToTime > now.UnixMilli() || c.To == log.EndOffset() {
+		options.ToOffset = o.ToOffset // compaction may replace records with new ones that are in the range too
+	}
 	if err := x.copy(log, options); err != nil {
 		return nil, errors.Join(err, fsys.RemoveAll(x.dir))
 	}
+	if x.timed && t.Source != nil { // compaction may have changed the records since the first pass
+		if c, err = x.spanInCopy(o.Range); err != nil {
+			return nil, err
+		}
+	}
 	s.CorruptParts, s.Outside = int64(len(x.corruption)), x.records-c.Records
 	return s, nil
+}
+
+func (x *exporter) spanInCopy(r scan.Range) (*scan.OffsetSpan, error) {
+	s := x.summary
+	log, err := target.OpenLog(x.fs, target.Target{Dir: s.Dir, Topic: s.Topic, Partition: s.Partition}, x.cfg)
+	if err != nil {
+		return nil, err
+	}
+	defer log.Close()
+	return scan.FindOffsetSpan(log, scan.Options{Range: r, OnCorruption: func(error) error { return nil }})
 }
 
 const partSuffix = ".part"

@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"fmt"
 
 	"tidemark/internal/human/shell"
@@ -31,6 +32,18 @@ type CatOptions struct {
 	Usage    *scan.Usage       // may be nil
 	// Omit receives the parts of the range that are omitted. It may be nil.
 	Omit func(target.Omission)
+
+	Window *scan.Window // may be nil
+	// State, if set, lets several calls for one partition share the limit and avoid repeated warnings.
+	State *CatState
+}
+
+// CatState is what [Cat] has passed on so far.
+type CatState struct {
+	Records int64
+
+	warned decodeFailures
+	missed bool // a near miss was reported
 }
 
 func (o *CatOptions) omit(x target.Omission) {
@@ -52,7 +65,26 @@ func (o *CatOptions) scanOptions(t target.Target) scan.Options {
 		o.omit(t.OmitCorrupt())
 		return nil
 	}
-	return scan.Options{Range: o.Range, Committed: o.Committed, Progress: o.Progress, Usage: o.Usage, OnCorruption: skip}
+	return scan.Options{Range: o.Range, Window: o.Window, Committed: o.Committed, Progress: o.Progress, Usage: o.Usage,
+		OnCorruption: skip}
+}
+
+func (o *CatOptions) showsControl() bool { return o.Control && !o.Committed }
+
+// searchOptions is like scanOptions, but lets the scan skip other keys.
+func (o *CatOptions) searchOptions(t target.Target, registry *schemas.Registry) scan.Options {
+	options := o.scanOptions(t)
+	if !o.showsControl() { // a key index omits control records
+		options.Keys = o.Keys.IndexKeys(registry != nil)
+	}
+	return options
+}
+
+// Announce lets a partition of a cluster fetch the records for a later call with the same arguments.
+func Announce(t target.Target, o CatOptions, registry *schemas.Registry) {
+	if t.Source != nil {
+		scan.Announce(t.Source, o.searchOptions(t, registry))
+	}
 }
 
 // Cat calls visit for each record in a range, in order. It reports corruption to o.Warn and skips it. Errors come from
@@ -118,16 +150,14 @@ func (c *catSink) search(fsys vfs.FS, cfg commitlog.Config, f *filter) error {
 		}
 		defer c.committed.close()
 	}
-	f.keys, f.grep, f.control, f.topic = o.Keys, o.Grep, o.Control && !o.Committed, t.Topic
-	options := o.scanOptions(t)
-	if !f.control { // a key index omits control records
-		options.Keys = o.Keys.IndexKeys(f.registry != nil)
-	}
-	if err := scan.Records(log, options, f.newMatches, c.take); err != nil {
+	f.keys, f.grep, f.control, f.topic = o.Keys, o.Grep, o.showsControl(), t.Topic
+	c.CatState = cmp.Or(o.State, new(CatState))
+	from, to := o.Offsets(log)
+	if err := scan.Records(log, o.searchOptions(t, f.registry), f.newMatches, c.take); err != nil {
 		return err
 	}
-	if o.Committed && t.Source != nil && (o.Limit == 0 || c.emitted < o.Limit) {
-		if from, to := o.Offsets(log); max(from, t.Source.Info().Stable) < to {
+	if o.Committed && t.Source != nil && (o.Limit == 0 || c.Records < o.Limit) {
+		if max(from, t.Source.Info().Stable) < to {
 			c.omitUnstable(t.Source.Info().Stable)
 		}
 	}
@@ -137,13 +167,11 @@ func (c *catSink) search(fsys vfs.FS, cfg commitlog.Config, f *filter) error {
 // catSink does the work that depends on log order: it hides aborted records, deduplicates warnings and applies the
 // limit.
 type catSink struct {
-	o       CatOptions
-	target  target.Target
-	visit   func(*match) error
-	flush   func() error // may be nil
-	emitted int64
-	warned  decodeFailures
-	missed  bool // a near miss was reported
+	o      CatOptions
+	target target.Target
+	visit  func(*match) error
+	flush  func() error // may be nil
+	*CatState
 
 	committed  *committedView // nil for read_uncommitted, and for a scan.Source, which hides records itself
 	classified record.Header  // the batch that verdict applies to
@@ -173,7 +201,7 @@ func (c *catSink) take(m *matches) error {
 		if err := c.visit(one); err != nil {
 			return err
 		}
-		if c.emitted++; c.emitted == c.o.Limit {
+		if c.Records++; c.Records == c.o.Limit {
 			return scan.ErrStop
 		}
 	}

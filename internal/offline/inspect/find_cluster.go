@@ -1,6 +1,8 @@
 package inspect
 
 import (
+	"math"
+
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
@@ -15,25 +17,32 @@ type Leader interface {
 	LargestTimestamp(usage *scan.Usage) (commitlog.TimestampOffset, error)
 }
 
-// ClusterLookup is [Find] for a partition of a running cluster. It has two steps: [StartLookup] mostly waits for the
-// leader, and should run for many partitions at once, while [ClusterLookup.Finish] may scan the log on all cores.
+// ClusterLookup is [Find] for a partition of a running cluster. It has two steps. [StartLookup] only waits for the
+// leader, and should run for many partitions at once. [ClusterLookup.Finish] reads the records, and should run for one
+// partition after another, which limits the memory.
 type ClusterLookup struct {
 	Usage scan.Usage
 
-	target  target.Target
-	leader  Leader
-	result  FindResult
-	err     error
-	atLeast int64 // a lower bound for the largest timestamp
+	target target.Target
+	leader Leader
+	result FindResult
+	err    error
+
+	// The result is the first record at or after this offset and time, which may be nil.
+	offset int64
+	ms     *int64
 }
 
 // StartLookup does the part of a lookup that the leader's indexes can answer.
 func StartLookup(t target.Target, leader Leader, q Query) *ClusterLookup {
 	info := t.Source.Info()
-	l := &ClusterLookup{target: t, leader: leader, result: FindResult{Type: "none", Topic: t.Topic,
+	l := &ClusterLookup{target: t, leader: leader, offset: info.End, result: FindResult{Type: "none", Topic: t.Topic,
 		Partition: t.Partition, Dir: t.Dir, Query: q, Start: info.Start, End: info.End, Largest: record.NoTimestamp}}
 	if info.Start < info.End || q.Max && info.Start > 0 {
 		l.err = l.start()
+	}
+	if l.err == nil && l.offset >= info.Start {
+		Announce(t, firstRecord(l.offset, l.offset+1, l.ms), nil)
 	}
 	return l
 }
@@ -42,19 +51,26 @@ func (l *ClusterLookup) start() (err error) {
 	f := &l.result
 	switch q := f.Query; {
 	case q.Offset != nil:
-		return l.readFirst(*q.Offset, nil)
+		l.offset = *q.Offset
 	case q.Edge == Earliest:
-		return l.readFirst(f.Start, nil)
+		l.offset = f.Start
 	case q.Edge == Latest:
-		return l.readFirst(f.End-1, nil)
+		l.offset = f.End - 1
 	case q.Max:
-		return l.byLargestTime()
-	}
-	if err = l.byTime(*f.Query.Time); err == nil && f.Record == nil {
-		var largest commitlog.TimestampOffset
-		if largest, err = l.leader.LargestTimestamp(&l.Usage); err == nil && !f.noteDeleted(largest) {
-			f.Largest = largest.Timestamp
+		err = l.byLargestTime()
+	default:
+		if err = l.byTime(*q.Time); err == nil && l.offset >= f.End {
+			err = l.noteLargest()
 		}
+	}
+	return err
+}
+
+// noteLargest adds the largest timestamp to a lookup that has found nothing.
+func (l *ClusterLookup) noteLargest() error {
+	largest, err := l.leader.LargestTimestamp(&l.Usage)
+	if err == nil && !l.result.noteDeleted(largest) {
+		l.result.Largest = largest.Timestamp
 	}
 	return err
 }
@@ -62,27 +78,34 @@ func (l *ClusterLookup) start() (err error) {
 // byLargestTime looks up the timestamp again, because some versions of Kafka return a wrong offset with it.
 func (l *ClusterLookup) byLargestTime() error {
 	largest, err := l.leader.LargestTimestamp(&l.Usage)
-	if err == nil && largest.Timestamp >= 0 {
-		l.result.noteDeleted(largest)
-		err = l.byTime(largest.Timestamp)
-	}
-	f := &l.result
-	if err != nil || f.Record != nil {
+	if err != nil || largest.Timestamp < 0 {
 		return err
 	}
-	// The record is unknown, deleted or past the end of the search. The timestamp of the last one shortens the scan.
-	if err = l.readFirst(f.End-1, nil); f.Record != nil {
-		l.atLeast, f.Type, f.Record = max(f.Record.Timestamp, 0), "none", nil
-	}
+	l.result.noteDeleted(largest)
+	return l.byTime(largest.Timestamp)
+}
+
+func (l *ClusterLookup) byTime(ms int64) (err error) {
+	l.ms = &ms
+	l.offset, err = l.leader.StartOfTime(ms, &l.Usage)
 	return err
 }
 
-func (l *ClusterLookup) byTime(ms int64) error {
-	offset, err := l.leader.StartOfTime(ms, &l.Usage)
-	if err != nil {
+// scanForLargestTime is needed if the leader's result is unknown, deleted or past the end of the search. The timestamp
+// of the last record shortens the scan.
+func (l *ClusterLookup) scanForLargestTime(progress func(int64)) error {
+	f, atLeast := &l.result, int64(0)
+	if err := l.readFirst(f.End-1, nil); err != nil {
 		return err
 	}
-	return l.readFirst(offset, &ms)
+	if f.Record != nil {
+		atLeast, f.Type, f.Record = max(f.Record.Timestamp, 0), "none", nil
+	}
+	return l.read(CatOptions{Range: Range{FromTime: &atLeast}, Control: true, Progress: progress}, f.isNewer)
+}
+
+func firstRecord(from, to int64, ms *int64) CatOptions {
+	return CatOptions{Range: Range{FromOffset: &from, ToOffset: &to, FromTime: ms}, Control: true, Limit: 1}
 }
 
 // readFirst finds the first record at or after an offset and a time, which may be nil. It is usually at that very
@@ -92,10 +115,9 @@ func (l *ClusterLookup) readFirst(offset int64, ms *int64) (err error) {
 	if offset < f.Start || offset >= f.End {
 		return nil
 	}
-	for _, to := range []int64{offset + 1, f.End} {
+	for _, to := range []int64{offset + 1, math.MaxInt64} {
 		if err == nil && f.Record == nil {
-			err = l.read(CatOptions{Range: Range{FromOffset: &offset, ToOffset: &to, FromTime: ms}, Control: true, Limit: 1},
-				func(*Record) bool { return true })
+			err = l.read(firstRecord(offset, to, ms), func(*Record) bool { return true })
 		}
 	}
 	return err
@@ -109,14 +131,20 @@ func (l *ClusterLookup) read(o CatOptions, better func(*Record) bool) error {
 // Finish completes the lookup. If it needs a scan, it reports the offsets that it has passed to progress.
 func (l *ClusterLookup) Finish(progress func(offsets int64)) (*FindResult, error) {
 	f, err := &l.result, l.err
+	if err == nil {
+		err = l.readFirst(l.offset, l.ms)
+	}
 	switch {
 	case err != nil:
 	case f.Query.Nearest && f.Record != nil:
 		err = l.read(CatOptions{Range: Range{FromTime: f.Query.Time}, Progress: progress},
 			func(r *Record) bool { return r.Timestamp < f.Record.Timestamp })
 	case f.Query.Max && f.Record == nil:
-		err = l.read(CatOptions{Range: Range{FromTime: &l.atLeast}, Control: true, Progress: progress}, f.isNewer)
+		err = l.scanForLargestTime(progress)
 	default:
+		if f.Query.Time != nil && f.Record == nil && l.offset < f.End {
+			err = l.noteLargest()
+		}
 		progress(f.End - f.Start)
 	}
 	return f, err

@@ -30,8 +30,12 @@ func (n *Newest) Add(l Line) error {
 // Lines returns one line for each topic, sorted by topic.
 func (n *Newest) Lines() []Line {
 	lines := slices.SortedFunc(maps.Values(n.last), func(a, b Line) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(b.Timestamp, a.Timestamp),
-			cmp.Compare(b.Partition, a.Partition))
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), newestFirst(a, b))
 	})
 	return slices.CompactFunc(lines, func(a, b Line) bool { return a.Topic == b.Topic })
+}
+
+// newestFirst orders lines from different partitions of a topic.
+func newestFirst(a, b Line) int {
+	return cmp.Or(cmp.Compare(b.Timestamp, a.Timestamp), cmp.Compare(b.Partition, a.Partition))
 }

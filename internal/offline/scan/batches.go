@@ -15,6 +15,7 @@ import (
 // Options configures a scan. Its functions may be nil.
 type Options struct {
 	Range
+	Window *Window // may be nil
 	// Keys, unless nil, allows the scan to skip records that have none of these keys. The caller must still compare.
 	Keys [][]byte
 	// Committed makes a [Source] read as a read_committed consumer. It has no effect on files.
@@ -51,7 +52,7 @@ func (o *Options) report(corruption error) error {
 // The arguments are valid only during the call. The log must not be used concurrently. Errors come from the
 // log or from a callback.
 func Batches(log Log, o Options, visit func(h *record.Header, entry []byte) error) error {
-	b := o.in(log)
+	b := o.filter(log)
 	return ignoreStop(readChunks(log, b, o, func(c *chunk) error {
 		defer c.release()
 		err := c.eachBatch(&b, func(h *record.Header, entry []byte, _ int64) error { return visit(h, entry) })

@@ -42,3 +42,34 @@ func (r Range) in(log Log) filter.Filter {
 	}
 	return f
 }
+
+// endOffset returns the offset at which the range ends, however far the log grows.
+func (r Range) endOffset() int64 {
+	if r.ToOffset == nil {
+		return math.MaxInt64
+	}
+	return *r.ToOffset
+}
+
+// A Window limits a scan to the offsets [From, To) of its [Range]. A [Source] may add later records of the range: the
+// rest of the last batch, and those that it reads because of compaction; see [Query].
+type Window struct {
+	From, To   int64
+	Contiguous bool
+}
+
+func (w *Window) narrow(f filter.Filter) filter.Filter {
+	if w != nil {
+		f.From, f.To = max(f.From, w.From), min(f.To, w.To)
+	}
+	return f
+}
+
+// filter returns the filter for the records of a scan.
+func (o *Options) filter(log Log) filter.Filter {
+	f := o.Window.narrow(o.in(log))
+	if _, ok := log.(sourceLog); ok { // the source decides where the log ends
+		f.To = o.endOffset()
+	}
+	return f
+}

@@ -37,7 +37,7 @@ const (
 // in log order. It runs on the caller's goroutine, as does o.OnCorruption. The log must not be used
 // concurrently. Errors come from the log or from a callback.
 func Records[P Part](log Log, o Options, newPart func() P, take func(P) error) error {
-	b := o.in(log)
+	b := o.filter(log)
 	o.stopped = make(chan struct{})
 	takeOrStop := func(part P) (err error) {
 		if err = take(part); err != nil {

@@ -9,12 +9,14 @@ import (
 // A Source yields the batches of a partition whose files cannot be opened, such as one of a running cluster. The
 // sources of different partitions may be read concurrently.
 type Source interface {
-	// Info describes the partition as it was when the source was created.
+	// Info describes the partition as it was when the source was created, or when a read last continued past its end.
 	Info() Info
 	// Read calls emit with runs of whole batches, in log order, whose checksums it has verified. It must include each
 	// batch that has a record of the query exactly once, control batches too, and may include others. The bytes are valid
 	// only during the call. An error from emit ends the read and is returned.
 	Read(q Query, emit func(batches []byte) error) error
+	// Announce says that q will be the next query, so that the source can fetch while other partitions are read.
+	Announce(q Query)
 }
 
 // Info describes the partition of a [Source].
@@ -26,11 +28,23 @@ type Info struct {
 	Err error
 }
 
+// ReadableEnd returns the offset at which a consumer stops, with or without read_committed.
+func (i Info) ReadableEnd(committed bool) int64 {
+	if committed {
+		return i.Stable
+	}
+	return i.End
+}
+
 // Query tells a [Source] which batches it may skip.
 type Query struct {
 	filter.Filter // its offsets are not empty, and within those of Info
 	// Committed makes the source drop the batches of aborted transactions. To is then at most the last stable offset.
 	Committed bool
+	// Compaction during the read can remove a record in favor of one past the end in Info. If that may have happened, the
+	// source also reads from that end to the current one, but not past ContinueTo. With Contiguous, it continues at To.
+	ContinueTo int64
+	Contiguous bool
 	// Progress receives the number of offsets that were read or skipped since its last call. It is never nil.
 	Progress func(offsets int64)
 	Usage    *Usage // never nil
@@ -68,20 +82,36 @@ func readChunks(log Log, b filter.Filter, o Options, emit func(*chunk) error) er
 	if files, ok := log.(*commitlog.Reader); ok {
 		return readSegments(files, b, o, emit)
 	}
-	return readSource(log.(sourceLog), b, o, emit)
+	return readSource(log.(sourceLog), o, emit)
 }
 
-func readSource(s Source, b filter.Filter, o Options, emit func(*chunk) error) error {
-	q := Query{Filter: b, Committed: o.Committed, Progress: o.Progress, Usage: o.Usage, Stopped: o.stopped}
-	info := s.Info()
+// query returns the query of a scan. Its offsets may be empty.
+func (l sourceLog) query(o Options) Query {
+	q := Query{Filter: o.Window.narrow(o.in(l)), Committed: o.Committed, ContinueTo: o.endOffset(),
+		Contiguous: o.Window != nil && o.Window.Contiguous, Progress: o.Progress, Usage: o.Usage, Stopped: o.stopped}
+	if q.Keys = o.Keys; q.Committed {
+		q.To = min(q.To, l.Info().Stable)
+	}
+	return q
+}
+
+// Announce tells a source the options of its next scan.
+func Announce(s Source, o Options) {
+	if q := (sourceLog{s}).query(o); q.From < q.To {
+		s.Announce(q)
+	}
+}
+
+func readSource(l sourceLog, o Options, emit func(*chunk) error) error {
+	q, info := l.query(o), l.Info()
 	if info.Err != nil {
 		return info.Err
 	}
-	if q.Committed {
-		q.To = min(q.To, info.Stable)
+	if o.Window == nil {
+		o.Progress(info.End - info.Start - max(q.To-q.From, 0))
 	}
-	if o.Progress(info.End - info.Start - max(q.To-q.From, 0)); q.From >= q.To {
+	if q.From >= q.To {
 		return nil
 	}
-	return s.Read(q, func(batches []byte) error { return splitIntoChunks(batches, q.To, emit) })
+	return l.Read(q, func(batches []byte) error { return splitIntoChunks(batches, q.ContinueTo, emit) })
 }

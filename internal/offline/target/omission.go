@@ -28,6 +28,7 @@ const (
 	OtherHistory    OmissionReason = "other-history"
 	Gap             OmissionReason = "gap"
 	Corrupt         OmissionReason = "corrupt"
+	Compacted       OmissionReason = "compacted"
 	OpenTransaction OmissionReason = "open-transaction"
 )
 

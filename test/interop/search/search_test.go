@@ -60,6 +60,8 @@ func TestLogToolsAgainstKafka(t *testing.T) {
 		"cat" + timeRange:                               3 * 5 * 10,
 		"cat --sort time" + timeRange + committed:       3 * 3 * 10,
 		"cat --from 70 --to 75":                         3 * 5,
+		"cat --last 70" + committed:                     3 * 70,
+		"cat --max-lateness 1h" + timeRange:             3 * 5 * 10,
 		"cat --grep aborted":                            3 * 60,
 		"cat --grep aborted|open" + committed:           0,
 		"cat --key-equals order-1":                      3 * 5,
@@ -69,7 +71,7 @@ func TestLogToolsAgainstKafka(t *testing.T) {
 		"top":                        10,
 		"top --by value" + timeRange: 10,
 	} {
-		t.Run(command, func(t *testing.T) { compare(t, count, runLog(t, 0, command, cluster), runLog(t, 0, command, dir)) })
+		t.Run(command, func(t *testing.T) { compare(t, count, runLog(t, command, cluster), runLog(t, command, dir)) })
 	}
 	t.Run("export", func(t *testing.T) { compareExports(t, cluster, dir) })
 
@@ -120,11 +122,11 @@ func fill(t *testing.T, kafka *node.Node, admin *kadm.Client) {
 }
 
 // runLog runs "tidemark log" on both topics, and returns its JSON objects without the fields that name the source.
-func runLog(t *testing.T, exit int, command string, args ...string) (objects []string) {
+func runLog(t *testing.T, command string, args ...string) (objects []string) {
 	t.Helper()
 	args = append(strings.Fields("log "+command+" --json --zone UTC --topic orders,payments"), args...)
 	r := proc.Run(t, "", proc.Tidemark(t), args...)
-	if r.Exit != exit {
+	if r.Exit != 0 {
 		t.Fatalf("%v: %+v", args, r)
 	}
 	for line := range strings.Lines(r.Stdout) {
@@ -156,13 +158,9 @@ func compareExports(t *testing.T, cluster, dir string) {
 		"export --format parquet": "*.parquet",
 		"export --format parquet" + timeRange + committed: "*.parquet",
 	} {
-		exit := 0
-		if pattern == "*/*.log" {
-			exit = 2 // this format reports the empty partition as an error
-		}
 		export := func(source string) (files [][]byte) {
 			out := t.TempDir()
-			runLog(t, exit, command, "-o", out, source)
+			runLog(t, command, "-o", out, source)
 			for _, name := range must.Value(filepath.Glob(filepath.Join(out, pattern))) {
 				files = append(files, must.Value(os.ReadFile(name)))
 			}

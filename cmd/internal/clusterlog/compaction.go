@@ -1,0 +1,123 @@
+package clusterlog
+
+import (
+	"errors"
+	"strings"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/offline/target"
+	"tidemark/record"
+)
+
+// gaps is what a pass over some offsets has learned about those without a record.
+type gaps int
+
+const (
+	noGaps      gaps = iota
+	unknownGaps      // the pass has not fetched all offsets
+	someGaps
+)
+
+// gapsAt describes a batch that should begin at or before an offset.
+func gapsAt(offset int64, h *record.Header) gaps {
+	switch {
+	case h.Count < 0: // a compressed message of magic 0 or 1
+		return unknownGaps
+	case h.BaseOffset > offset || h.Count <= h.LastOffsetDelta():
+		return someGaps
+	}
+	return noGaps
+}
+
+const (
+	maxContinuations = 6
+	// Only a pass without indexes can show that it has no gaps. Earlier ones with indexes keep it short.
+	indexedContinuations = 2
+	minIndexedOffsets    = 100
+)
+
+var errCompacted = errors.New("compaction keeps overtaking the read, so recently updated keys may be missing")
+
+// searchAndContinue returns a record for every key that exists throughout the read. Compaction can remove a record
+// before it is read, in favor of one past the end of the snapshot. So a pass that may have met a gap is followed by
+// another, over the offsets that were added meanwhile. These are usually too recent to have gaps, which ends the read.
+func (s *stream) searchAndContinue() error {
+	q := s.query
+	if err := s.search(); err != nil {
+		return err
+	}
+	for pass := 1; ; pass++ {
+		end := s.info.ReadableEnd(q.Committed)
+		if s.gaps == noGaps || q.ContinueTo <= end {
+			return nil
+		}
+		info, err := s.takeSnapshot()
+		if err != nil || info.Stable <= end { // compaction stops at the last stable offset
+			return err
+		}
+		if s.gaps == unknownGaps && !s.mayBeCompacted() {
+			return nil
+		}
+		if pass > maxContinuations {
+			x := s.target().OmitOffsets(target.Compacted, end, -1, "%v", errCompacted)
+			s.advance(result{omission: &omission{x, errCompacted}})
+			return nil
+		}
+		if !q.Contiguous {
+			s.next = end
+		}
+		s.info, s.end, s.gaps = info, min(info.ReadableEnd(q.Committed), q.ContinueTo), noGaps
+		s.advance(result{info: info})
+		read := s.readRest
+		if pass <= indexedContinuations && s.end-s.next >= minIndexedOffsets {
+			read = s.search
+		}
+		if err := read(); err != nil {
+			return err
+		}
+	}
+}
+
+// cleanupPolicy caches the config of a topic.
+type cleanupPolicy struct {
+	request     sync.Once
+	done        chan struct{}
+	onlyDeletes bool
+}
+
+// mayBeCompacted is also true if the config is unknown, as it is to a user with only Read permission.
+func (s session) mayBeCompacted() bool {
+	policy := &s.cluster.metadata.topics[s.name.Topic].policy
+	policy.request.Do(func() {
+		policy.done = make(chan struct{})
+		s.cluster.running.Go(func() {
+			defer close(policy.done)
+			value := s.topicConfig("cleanup.policy")
+			policy.onlyDeletes = value != nil && !strings.Contains(*value, "compact")
+		})
+	})
+	<-policy.done
+	return !policy.onlyDeletes
+}
+
+// topicConfig returns nil if the leader does not report the config.
+func (s session) topicConfig(key string) *string {
+	r, err := s.cluster.routeTo(s.name)
+	if err != nil {
+		return nil
+	}
+	response, err := send[*kmsg.DescribeConfigsResponse](r.broker, &kmsg.DescribeConfigsRequest{
+		Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic,
+			ResourceName: s.name.Topic, ConfigNames: []string{key}}}})
+	if err != nil || len(response.Resources) == 0 {
+		return nil
+	}
+	for _, c := range response.Resources[0].Configs {
+		if c.Name == key {
+			return c.Value
+		}
+	}
+	return nil
+}

@@ -1,0 +1,242 @@
+package clusterlog
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/scan"
+	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/record"
+	"tidemark/test/harness/must"
+)
+
+func wantOmissions(t *testing.T, p *Partition, want ...string) {
+	t.Helper()
+	var got []string
+	for _, x := range p.cluster.Omissions() {
+		got = append(got, fmt.Sprintf("%s %d %d", x.Reason, x.StartOffset, x.EndOffset))
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the omissions are %q, want %q", got, want)
+	}
+}
+
+func TestConfirmedGapAtTheEnd(t *testing.T) {
+	simulate(t, func(t *testing.T, b *fakeBroker) {
+		defer within(t, 3*time.Second)()
+		b.write(-1, 1, 1)
+		b.offer(0)
+		b.end = 10
+		p := b.open()[0]
+		wantBatches(t, p, everything(p), 0)
+		wantOmissions(t, p)
+	})
+}
+
+func TestGapBeforeAnOpenTransaction(t *testing.T) {
+	simulate(t, func(t *testing.T, b *fakeBroker) {
+		b.write(-1, 1, 1)
+		b.end, b.openTxn = 10, new(int64(10))
+		b.write(7, 1, 1)
+		p := b.open()[0]
+		q := everything(p)
+		q.To, q.Committed = p.Info().Stable, true
+		wantBatches(t, p, q, 0)
+		wantOmissions(t, p)
+	})
+}
+
+func TestUnconfirmedGapAtTheEnd(t *testing.T) {
+	cases(t, releases, func(t *testing.T, b *fakeBroker, versions *kversion.Versions) {
+		b.write(-1, 1, 1)
+		b.versions, b.end = versions, 10
+		p := b.open()[0]
+		wantBatches(t, p, everything(p), 0)
+		wantOmissions(t, p, "gap 1 10")
+		if err := p.ReadAll(everything(p), func([]byte) error { return nil }); !errors.Is(err, ErrNoRecords) {
+			t.Errorf("got %v", err)
+		}
+	})
+}
+
+func TestCompactionDuringSearch(t *testing.T) {
+	type test struct {
+		removes, indexed bool
+		policy           *string
+		continueTo       int64
+		want             []int64
+	}
+	cases(t, map[string]test{
+		"no gap":                 {false, false, new("compact"), 99, []int64{0, 1, 2}},
+		"gap":                    {true, false, nil, 99, []int64{0, 2, 3, 4}},
+		"the range ends before":  {true, false, nil, 3, []int64{0, 2}},
+		"the range ends after":   {true, false, nil, 4, []int64{0, 2, 3}},
+		"index":                  {true, true, new("compact,delete"), 99, []int64{3, 4}},
+		"index, unknown policy":  {true, true, nil, 99, []int64{3, 4}},
+		"index, never compacted": {false, true, new("delete"), 99, nil},
+	}, func(t *testing.T, b *fakeBroker, c test) {
+		b.write(-1, 1, 1, 1, 1)
+		if b.cleanupPolicy = c.policy; c.indexed {
+			b.ranges = []protocol.OffsetRange{}
+		}
+		p := b.open()[0]
+		b.change(func() {
+			if b.write(-1, 1, 1, 1); c.removes {
+				b.batches = slices.Delete(b.batches, 1, 2)
+			}
+		})
+		q := everything(p)
+		q.Keys, q.ContinueTo = [][]byte{{1}}, c.continueTo
+		wantBatches(t, p, q, c.want...)
+		wantOmissions(t, p)
+	})
+}
+
+func TestSearchOfAnEndlessLogEnds(t *testing.T) {
+	cases(t, map[string]int64{"writes": 0, "writes and compaction": 1}, func(t *testing.T, b *fakeBroker, gap int64) {
+		b.end = 1
+		b.write(-1, 1, 1)
+		b.onFetch = func(*kmsg.FetchResponse) {
+			b.end += gap
+			b.write(-1, 1, 1)
+		}
+		p := b.open()[0]
+		q := everything(p)
+		q.ContinueTo = math.MaxInt64
+		got := must.Value(read(p, q))
+		if end := p.Info().End; gap > 0 {
+			wantOmissions(t, p, fmt.Sprintf("compacted %d -1", end))
+		} else if wantOmissions(t, p); !slices.Equal(got, sequence(end)[1:]) || end == 2 {
+			t.Errorf("got %v up to %d", got, end)
+		}
+	})
+}
+
+func TestCostOfATimeRangeOnKafka(t *testing.T) {
+	type test struct {
+		lateness   *time.Duration
+		appendTime bool
+		future     bool
+		stops      bool
+	}
+	cases(t, map[string]test{
+		"default":          {},
+		"maximum lateness": {lateness: new(time.Minute), stops: true},
+		"LogAppendTime":    {appendTime: true, stops: true},
+		"wrong clock":      {lateness: new(time.Minute), future: true},
+	}, func(t *testing.T, b *fakeBroker, c test) {
+		if b.appendTime = c.appendTime; c.future {
+			b.write(-1, 40<<10, time.Now().AddDate(1, 0, 0).UnixMilli())
+		}
+		for i := range int64(1000) {
+			b.write(-1, 40<<10, i*10_000)
+		}
+		p, announced := b.open()[0], int64(0)
+		p.cluster.MaxLateness, p.cluster.OnLargeScan = c.lateness, func(bytes int64) { announced = bytes }
+		q := since(p, 100_000)
+		q.Latest = 200_000
+		got := must.Value(read(p, q))
+		if bytes := q.Usage.LogBytes.Load(); !slices.Contains(got, 26) || (bytes < 1<<20) != c.stops ||
+			(announced == 0) != c.stops || !c.stops && announced < bytes*9/10 {
+			t.Errorf("got %d batches in %d bytes; %d were announced", len(got), bytes, announced)
+		}
+	})
+}
+
+func TestIdleLogIsNotScannedWithOldListOffsets(t *testing.T) {
+	simulate(t, func(t *testing.T, b *fakeBroker) {
+		b.versions = kversion.V2_1_0()
+		b.write(-1, 1, sequence(100)...)
+		p := b.open()[0]
+		wantBatches(t, p, since(p, 500), 99)
+	})
+}
+
+func TestLookupsFetchOnlyAsFarAheadAsMemoryAllows(t *testing.T) {
+	simulate(t, func(t *testing.T, b *fakeBroker) {
+		b.partitions = 300
+		b.write(-1, 1000, 1, 1)
+		var lookups []*inspect.ClusterLookup
+		for _, p := range b.open() {
+			lookups = append(lookups, inspect.StartLookup(p.target(), p, inspect.Query{Edge: inspect.Latest}))
+		}
+		b.change(func() {
+			if b.fetchedBytes > 0 {
+				t.Errorf("%d bytes were fetched outside the read-ahead", b.fetchedBytes)
+			}
+		})
+		defer within(t, 10*roundTrip)()
+		for _, l := range lookups {
+			if f := must.Value(l.Finish(func(int64) {})); f.Record.Offset != 1 {
+				t.Fatalf("got %+v", f.Record)
+			}
+		}
+	})
+}
+
+func TestBackwardSearchesShareTheirRequests(t *testing.T) {
+	simulate(t, func(t *testing.T, b *fakeBroker) {
+		b.partitions = 200
+		b.write(-1, 1, sequence(1000)...)
+		var tails []*inspect.Tail
+		for _, p := range b.open() {
+			o := inspect.CatOptions{Keys: inspect.NewStoredKeyTerm([]byte("absent"))}
+			tails = append(tails, inspect.NewTail(nil, p.target(), commitlog.Config{}, o, nil, 1))
+		}
+		defer within(t, 30*roundTrip)()
+		inspect.FindNewest(tails...)
+	})
+}
+
+// recorder is a [Subscriber] that collects the offsets of batches.
+type recorder struct {
+	offsets []int64
+	err     error
+}
+
+func (*recorder) Start(kafka.TopicPartition) (int64, bool) { return 0, true }
+func (*recorder) Announce(target.Target, int64, int64)     {}
+func (*recorder) CaughtUp()                                {}
+func (r *recorder) Fail(_ target.Target, err error)        { r.err = err }
+
+func (r *recorder) Read(t target.Target, from, to int64) error {
+	return scan.Batches(scan.FromSource(t.Source), scan.Options{Range: scan.Range{FromOffset: &from, ToOffset: &to}},
+		func(h *record.Header, _ []byte) error {
+			r.offsets = append(r.offsets, h.BaseOffset)
+			return nil
+		})
+}
+
+func TestFollowThroughFaults(t *testing.T) {
+	simulate(t, func(t *testing.T, b *fakeBroker) {
+		b.write(-1, 40<<10, 1, 1, 1)
+		p := b.open()[0]
+		b.change(func() { b.onFetch = func(*kmsg.FetchResponse) { b.leader, b.onFetch = -1, nil } })
+		for i, step := range []func(){
+			func() { b.leader, b.epoch, b.epochEnd = 0, 1, 3; b.write(-1, 1, 1) },
+			func() { b.epoch, b.epochEnd, b.end, b.batches = 2, 2, 2, b.batches[:2]; b.write(-1, 1, 1, 1, 1) },
+			func() { b.end, b.batches = 4, b.batches[:4] },
+			func() { b.write(-1, 1, 1, 1, 1); b.start = 6 },
+			func() { b.topicID[0]++ },
+		} {
+			time.AfterFunc(time.Duration(i+1)*90*time.Second, func() { b.change(step) })
+		}
+		var r recorder
+		p.cluster.Follow([]target.Target{p.target()}, false, &r)
+		if !slices.Equal(r.offsets, []int64{0, 1, 2, 3, 2, 3, 4, 6}) || !errors.Is(r.err, ErrRecreated) {
+			t.Errorf("got %+v", r)
+		}
+		wantOmissions(t, p, "gap 2 4", "gap 4 5", "gap 4 6", "unreadable 7 -1")
+	})
+}

@@ -1,0 +1,105 @@
+package clusterlog
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"tidemark/internal/human"
+	"tidemark/internal/kafka/protocol"
+	"tidemark/record"
+)
+
+// scanTimeRange finishes a pass with standard requests.
+func (s *stream) scanTimeRange() error {
+	s.usage.Fallback.Store(true)
+	first, err := s.startOfTime(s.query.Earliest)
+	if err != nil {
+		return err
+	}
+	if first > s.next {
+		start, _, err := s.currentOffsets() // the lookup also passes over records that have just been deleted
+		if err != nil {
+			return err
+		}
+		s.skipDeleted(start)
+		if err := s.readMissedRemote(first); err != nil {
+			return err
+		}
+		s.gaps = max(s.gaps, unknownGaps)
+		s.advance(result{next: first})
+	}
+	end, err := s.endOfTime()
+	if err != nil {
+		return err
+	}
+	if err = s.scanUpTo(min(end, s.end)); err == nil && end < s.info.End {
+		s.gaps = noGaps // a record that replaces another cannot be in the time range either
+		s.advance(result{next: s.end})
+	}
+	return err
+}
+
+// readMissedRemote reads the remote offsets that a timestamp lookup with the result first may have passed over. Kafka
+// searches only the first remote segment whose largest timestamp is large enough. If DeleteRecords has removed the
+// matches there, it continues in the local log. Only a remote result is therefore reliable.
+func (s *stream) readMissedRemote(first int64) error {
+	if s.info.Start == 0 {
+		return nil
+	}
+	local, err := s.listOffset(earliestLocal)
+	if errors.Is(err, errUnsupported) {
+		return nil
+	}
+	remote := protocol.OffsetRange{From: s.next, To: min(local.offset, s.end)}
+	if err != nil || remote.To <= remote.From || first < remote.To {
+		return err
+	}
+	found, err := s.lookUpBefore(remote.To, s.query.Earliest)
+	if err != nil {
+		return err
+	}
+	if found.offset < remote.To {
+		remote.From = max(remote.From, found.offset)
+	}
+	return s.readRanges([]protocol.OffsetRange{remote})
+}
+
+// appendTimeLateness is the default maximum lateness with LogAppendTime. It allows for leaders whose clocks differ.
+const appendTimeLateness = time.Minute
+
+// endOfTime returns the offset from which the maximum lateness rules out a record in the time range of the query.
+func (s *stream) endOfTime() (int64, error) {
+	const none = math.MaxInt64
+	c := s.cluster
+	lateness := cmp.Or(c.MaxLateness, new(appendTimeLateness)).Milliseconds()
+	if s.next >= s.end || s.query.Latest < 0 || s.query.Latest >= math.MaxInt64-lateness {
+		return none, nil
+	}
+	found, err := s.listOffset(s.query.Latest + lateness + 1)
+	if errors.Is(err, errUnsupported) {
+		return none, nil
+	}
+	if err != nil || found.offset < 0 || found.offset >= s.end ||
+		human.InFuture(found.timestamp, c.env.Now().UnixMilli()) { // that shows a wrong clock, not the passing of time
+		return none, err
+	}
+	if c.MaxLateness == nil {
+		if !s.hasAppendTime(found.offset) || !s.hasAppendTime(s.info.End-1) { // the topic's config may have changed
+			return none, nil
+		}
+		c.appendTimeNote.Do(func() {
+			fmt.Fprintf(c.env.Stderr, "note: %s uses LogAppendTime, so the search assumes that its timestamps are out of "+
+				"order by at most %s\n", s.name.Topic, appendTimeLateness)
+		})
+	}
+	return found.offset, nil
+}
+
+// hasAppendTime leaves errors to the scan, which then reads the same offset.
+func (s session) hasAppendTime(offset int64) bool {
+	h, _ := s.headerAt(offset)
+	return h != nil && h.TimestampType() == record.LogAppendTime
+}

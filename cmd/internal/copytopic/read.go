@@ -1,0 +1,66 @@
+package copytopic
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"tidemark/cmd/internal/clusterlog"
+	"tidemark/internal/kafka"
+	"tidemark/internal/offline/scan"
+	"tidemark/internal/storage/filter"
+	"tidemark/record"
+)
+
+// fetchedBatch is a batch as the broker stores it.
+type fetchedBatch struct {
+	record.Header
+	data []byte
+}
+
+// connectReader must be called after the offsets to read have been looked up. The caller closes the result.
+func (t *topic) connectReader(ctx context.Context) (*clusterlog.Cluster, error) {
+	reader, err := clusterlog.ConnectQuietly(ctx, t.env, t.settings)
+	if err != nil {
+		return nil, err
+	}
+	reader.Timeout = t.timeout
+	reader.OnTrailingGap = func(from, to int64, in kafka.TopicPartition) {
+		t.env.Advise("%s: the log ends in an offset gap: %v hold no records", in, offsetRange{from, to})
+	}
+	return reader, nil
+}
+
+func (t *topic) open(reader *clusterlog.Cluster, partition int32, r offsetRange) *clusterlog.Partition {
+	return reader.OpenAt(kafka.TopicPartition{Topic: t.name, Partition: partition},
+		scan.Info{TopicID: kafka.UUID(t.id), Start: r.start, Stable: r.end, End: r.end})
+}
+
+func queryFor(r offsetRange) scan.Query {
+	return scan.Query{Filter: filter.Offsets(r.start, r.end), ContinueTo: r.end, Progress: func(int64) {},
+		Usage: new(scan.Usage)}
+}
+
+// eachBatch calls visit for every batch of a query, and stops at the first offset that it cannot read.
+func (t *topic) eachBatch(log *clusterlog.Partition, q scan.Query, visit func(fetchedBatch) error) error {
+	if q.From >= q.To {
+		return nil
+	}
+	err := log.ReadAll(q, func(batches []byte) (err error) {
+		for len(batches) > 0 && err == nil {
+			var b fetchedBatch
+			if b.Header, b.data, batches, err = record.NextEntry(batches); err == nil {
+				err = visit(b)
+			}
+		}
+		return err
+	})
+	failed, ok := errors.AsType[*clusterlog.ReadError](err)
+	switch {
+	case !ok:
+		return err
+	case errors.Is(err, clusterlog.ErrTimeout):
+		return fmt.Errorf("fetch offset %d: no progress for %s (--timeout): %w", failed.Offset, t.timeout, failed.Err)
+	}
+	return fmt.Errorf("fetch offset %d: %w", failed.Offset, failed.Err)
+}

@@ -1,0 +1,87 @@
+package logcmd
+
+import (
+	"cmp"
+	"errors"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/target"
+)
+
+// tailFlags select the records at the end of a log.
+type tailFlags struct {
+	last   *int64 // nil if not given
+	follow bool
+}
+
+func (a *tailFlags) addTailFlags(c *cobra.Command) {
+	c.Flags().Func("last", "only the last `N` matching records of each partition", func(text string) error {
+		n, err := strconv.ParseInt(text, 10, 64)
+		if err != nil || n < 0 {
+			return errors.New("must be a number, 0 or more")
+		}
+		a.last = &n
+		return nil
+	})
+	c.Flags().BoolVarP(&a.follow, "follow", "f", false, "keep printing new records of a running cluster")
+	noFiles(c, "last")
+}
+
+func (o *options) checkTailFlags(a catOptions) error {
+	switch {
+	case a.newest && (a.last != nil || a.follow):
+		return errors.New("--newest prints one record for each topic: it cannot be combined with --last or --follow")
+	case a.follow && !o.readsCluster():
+		return errors.New("--follow needs a running cluster: pass --bootstrap-server instead of a path")
+	case a.follow && (a.to != "" || a.sortsByTime() || a.explain):
+		return errors.New("--follow has no end: it cannot be combined with --to, --sort time or --explain")
+	}
+	return nil
+}
+
+// planScans returns a function that gives the scan of a partition, narrowed to the offsets that --last or --newest
+// need. If the search for them fails, the scan covers those that were found.
+func (o *options) planScans(in input, a catOptions, newScan func(target.Target) partitionScan,
+) func(target.Target) (partitionScan, error) {
+	if a.last == nil && !(a.newest && o.readsCluster()) {
+		return func(t target.Target) (partitionScan, error) { return newScan(t), nil }
+	}
+	newTail := func(t target.Target) *inspect.Tail {
+		s := newScan(t)
+		return inspect.NewTail(o.fs, t, s.config, s.wanted, s.registry, *cmp.Or(a.last, new(int64(1))))
+	}
+	narrowed := func(t target.Target, tail *inspect.Tail) (s partitionScan, err error) {
+		s = newScan(t)
+		if s.wanted, err = tail.Result(); a.last != nil && !a.follow { // the read may continue because of compaction
+			s.wanted.Limit = min(cmp.Or(s.wanted.Limit, *a.last), *a.last)
+		}
+		return s, err
+	}
+	if !o.readsCluster() {
+		return func(t target.Target) (partitionScan, error) {
+			tail := newTail(t)
+			inspect.FindLast(tail)
+			return narrowed(t, tail)
+		}
+	}
+
+	// The partitions of a cluster are searched together, so that they share their requests.
+	tails, byName := make([]*inspect.Tail, len(in.targets)), map[string]*inspect.Tail{}
+	for i, t := range in.targets {
+		tails[i] = newTail(t)
+		byName[t.Name()] = tails[i]
+	}
+	if a.newest {
+		inspect.FindNewest(tails...)
+	} else {
+		inspect.FindLast(tails...)
+	}
+	for i, t := range in.targets {
+		s, _ := narrowed(t, tails[i]) // the returned function reports the error
+		inspect.Announce(t, s.wanted, s.registry)
+	}
+	return func(t target.Target) (partitionScan, error) { return narrowed(t, byName[t.Name()]) }
+}

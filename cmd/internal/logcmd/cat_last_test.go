@@ -1,0 +1,92 @@
+package logcmd
+
+import (
+	"bufio"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/trial"
+)
+
+func TestBackwardSearchesAgreeWithForwardOnes(t *testing.T) {
+	_, cluster := brokerWithTopics(t, 4, "orders") // the last partition stays empty
+	client := must.Value(kgo.NewClient(kgo.SeedBrokers(strings.Fields(cluster)[1]), kgo.TransactionalID("t"),
+		kgo.RecordPartitioner(kgo.ManualPartitioner())))
+	defer client.Close()
+	rng := rand.New(rand.NewPCG(trial.Seed(t), 0))
+	for txn := range 10 {
+		var records []*kgo.Record
+		for range 300 {
+			records = append(records, &kgo.Record{Topic: "orders", Partition: rng.Int32N(3), Value: []byte("v"),
+				Key: fmt.Append(nil, "k", rng.IntN(400)), Timestamp: time.Unix(1_700_000_000+rng.Int64N(5), 0)})
+		}
+		must.Succeed(t, client.BeginTransaction(), client.ProduceSync(t.Context(), records...).FirstErr())
+		if txn < 9 {
+			must.Succeed(t, client.EndTransaction(t.Context(), txn%3 == 0))
+		}
+	}
+	dir := " " + t.TempDir()
+	expectLog(t, "export --from @1700000000 -o"+dir+cluster, 0, "orders-3 is skipped")
+	expectLog(t, "export --from @4000000000 -o "+t.TempDir()+cluster, 2, "nothing to export")
+
+	for _, flags := range []string{"", "--control", "--isolation read_committed", "--key 17$", "--from 90 --to 500",
+		"--to @1700000002"} {
+		command := "cat --partition 1 " + flags
+		all := slices.Collect(strings.Lines(expectLog(t, command+dir, 0)))
+		for _, n := range []int{0, 1, 150, 5000} {
+			for _, source := range []string{dir, cluster} {
+				last := fmt.Sprint(command, " --last ", n, source)
+				if got := expectLog(t, last, 0); got != strings.Join(all[max(len(all)-n, 0):], "") {
+					t.Errorf("%s: got %d lines:\n%.300s", last, strings.Count(got, "\n"), got)
+				}
+			}
+		}
+	}
+	for key := range 40 {
+		command := fmt.Sprint("cat --newest --isolation ", isolations[key%2], " --key-equals k", key)
+		if got, want := expectLog(t, command+cluster, 0), expectLog(t, command+dir, 0); got != want {
+			t.Errorf("%s: got %s, want %s", command, got, want)
+		}
+	}
+	for _, source := range []string{dir, cluster} {
+		expectLog(t, "cat --last 1 --partition 0 --isolation read_committed --fail-if-partial"+source, 1, "is open")
+	}
+}
+
+func TestFollowEndsWithItsPipeOrLimit(t *testing.T) {
+	client, cluster := brokerWithTopics(t, 1, "orders")
+	produce := func(values ...string) {
+		for _, v := range values {
+			must.Succeed(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte(v)}).FirstErr())
+		}
+	}
+	for _, limit := range []string{"0", "2"} {
+		produce("a1", "a2", "b1")
+		r, w, err := os.Pipe()
+		must.Succeed(t, err)
+		defer w.Close()
+		defer r.Close()
+		status, lines := make(chan int), bufio.NewReader(r)
+		go func() {
+			status <- run(t, &cli.Env{Stdout: w, Stderr: t.Output(), Now: time.Now},
+				strings.Fields("log cat --follow --last 1 --grep ^a --format raw --limit "+limit+cluster))
+		}()
+		got := must.Value(lines.ReadString('\n'))
+		produce("b2", "a3")
+		if got += must.Value(lines.ReadString('\n')); limit == "0" {
+			r.Close()
+		}
+		if code := <-status; code != 0 || got != "a2\na3\n" {
+			t.Errorf("--limit %s: got %q and status %d", limit, got, code)
+		}
+	}
+}

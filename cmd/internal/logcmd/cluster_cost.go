@@ -1,0 +1,60 @@
+package logcmd
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"tidemark/internal/human"
+	"tidemark/internal/offline/inspect"
+)
+
+const latenessHelp = `Kafka cannot look up the end of a time range, because a late record can be anywhere. The
+command therefore reads to the end of the log. With --max-lateness, it stops at the first
+record that is this much later than --to. For LogAppendTime, the default is one minute. The
+flag has no effect on directories and Tidemark brokers.`
+
+func (o *options) addLatenessFlag(c *cobra.Command) {
+	c.Flags().Func("max-lateness", "on Kafka, assume that timestamps are out of order by at most this `DURATION`",
+		func(text string) error {
+			lateness, err := time.ParseDuration(text)
+			if err != nil || lateness < 0 {
+				return errors.New("specify a duration such as 0s, 10m or 24h")
+			}
+			o.cluster.maxLateness = &lateness
+			return nil
+		})
+	noFiles(c, "max-lateness")
+	c.Long += "\n\n" + latenessHelp
+}
+
+// announceCost tells the user if a search of a cluster may read much more than it returns.
+func (o *options) announceCost(in input, a catOptions, wanted inspect.CatOptions) {
+	if !o.readsCluster() {
+		return
+	}
+	if len(o.topics) == 0 && in.targets[0].Topic != in.targets[len(in.targets)-1].Topic {
+		fmt.Fprintf(o.env.Stderr, "note: without --topic, this reads all topics of the cluster (%s)\n",
+			numFmt.Count(int64(len(in.targets)), "partition"))
+	}
+	if o.cluster.maxLateness != nil && wanted.ToTime == nil {
+		o.warnOfInput("--max-lateness has no effect without a time in --to")
+	}
+	if wanted.Keys == nil && wanted.Grep == nil && wanted.ToTime == nil {
+		return
+	}
+	advice := "to read less, narrow it with --from or --partition"
+	if wanted.ToTime != nil && o.cluster.maxLateness == nil {
+		advice = "to stop soon after --to, pass --max-lateness, such as --max-lateness 1h"
+	}
+	o.live.OnLargeScan = func(bytes int64) {
+		size := "roughly " + human.FormatBytes(bytes)
+		if a.newest || a.last != nil { // the estimate covers only the current window
+			size += " or more"
+		}
+		fmt.Fprintf(o.env.Stderr, "note: the brokers cannot apply this filter, so the scan may transfer %s; %s\n",
+			size, advice)
+	}
+}
