@@ -17,7 +17,7 @@ import (
 const whyHelp = `Why diagnoses an outage, a stuck consumer or producer, a disk that is filling up, or a slow
 timestamp lookup. It prints each cause and its remedy, outages first. If it finds no problems,
 it prints only a summary on standard error. With --group or --topic, it first prints the state
-of that group or topic.
+of that group or topic, and then the causes that affect it, including cluster-wide errors.
 
 By default, it queries the admin port of any running node, which reports on the entire
 cluster. If that port uses TLS, the CA comes from the ssl.* settings of --command-config.
@@ -173,6 +173,9 @@ func (o *options) printCauses(r *why.Report) error {
 func (o *options) printCoverage(r *why.Report) {
 	w := o.env.Stderr
 	fmt.Fprint(w, summaryLine(r))
+	if r.HiddenErrors > 0 {
+		fmt.Fprintf(w, " --about hides %s in other areas.", numFmt.Count(int64(r.HiddenErrors), "error"))
+	}
 	if r.HiddenNotes > 0 {
 		fmt.Fprintf(w, " --all adds %s.", numFmt.Count(int64(r.HiddenNotes), "note"))
 	}
@@ -191,13 +194,13 @@ func (o *options) printCoverage(r *why.Report) {
 	}
 }
 
-// summaryLine starts with "No problems found" only if the report is complete and has no findings.
+// summaryLine starts with "No problems found" only if the report is complete, and has no findings or hidden errors.
 func summaryLine(r *why.Report) string {
 	line := "No problems found"
 	switch {
 	case len(r.Gaps) > 0:
 		line = "Incomplete check: " + numFmt.Count(int64(len(r.Findings)), "finding")
-	case len(r.Findings) > 0:
+	case len(r.Findings)+r.HiddenErrors > 0:
 		line = numFmt.Count(int64(len(r.Findings)), "finding")
 	}
 	if r.Connection == "" && len(r.Findings) > 0 && r.Findings[0].Step != "" { // the client could not connect

@@ -72,6 +72,8 @@ type Summary struct {
 	Bytes       int64  `json:"bytes"`
 	BytesRead   int64  `json:"bytesRead"`
 	HiddenNotes int    `json:"hiddenNotes"`
+	// HiddenErrors counts the errors that were found for the selected group and topics, but in other areas.
+	HiddenErrors int `json:"hiddenErrors,omitempty"`
 	// Brokers is zero for directories and read-only brokers, and in the report of an older release.
 	Brokers BrokerCount `json:"brokers,omitzero"`
 	// States describes the group and the topics that the question selects.
