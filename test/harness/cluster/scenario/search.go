@@ -177,9 +177,10 @@ func (s searchTest) duringDeletion(remove func()) {
 	s.wantOnly("cat", got, before)
 	after := s.consume("events")
 	for _, r := range before {
-		printed := slices.ContainsFunc(got, r.equals)
-		if printed == slices.ContainsFunc(omitted, r.isOmittedBy) || !printed && slices.ContainsFunc(after, r.equals) {
-			s.t.Fatalf("%+v is printed: %t; the omissions are %+v", r, printed, omitted)
+		// A deleted record is still printed if its batch continues past the log start offset.
+		printed, deleted := slices.ContainsFunc(got, r.equals), !slices.ContainsFunc(after, r.equals)
+		if named := slices.ContainsFunc(omitted, r.isOmittedBy); named && !deleted || !named && !printed {
+			s.t.Fatalf("%+v: printed %t, deleted %t; the omissions are %+v", r, printed, deleted, omitted)
 		}
 	}
 }
