@@ -167,7 +167,7 @@ func TestClusterCommandKilledAtEveryRequest(t *testing.T) {
 			for request := int32(1); ; request++ {
 				r := o.startUntil(request, removeFourth+" --apply")
 				if exit := <-r.exit; r.killAfter.Load() > 0 {
-					if exit != 0 || request < 20 {
+					if exit != 0 || request < 15 {
 						t.Fatalf("exit status %d after %d requests:\n%s", exit, request, r)
 					}
 					return

@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -24,40 +25,27 @@ func (b *broker) supportsCordon() bool {
 	return metadata.SupportsCordonedDirectories(b.features["metadata.version"])
 }
 
-// changeBroker commits entries to the journal, and then makes the edits that they describe.
-func (r *runner) changeBroker(ctx context.Context, id int32, entries, edits []edit) error {
-	if len(edits) == 0 {
+// changeBroker adds entries to the journal, and makes the edits that they describe.
+func (r *runner) changeBroker(ctx context.Context, broker int32, entries []entry, edits []edit) error {
+	missing := additions(slices.DeleteFunc(entries, r.journal.has)...)
+	if broker == clusterDefault {
+		return r.change(ctx, broker, append(missing, edits...)...)
+	}
+	if err := r.change(ctx, clusterDefault, missing...); err != nil {
+		return err
+	}
+	return r.change(ctx, broker, edits...)
+}
+
+// prepareBrokers sets the throttle rates and cordons that the live brokers lack.
+func (r *runner) prepareBrokers(ctx context.Context, brokers []*broker) error {
+	if r.access < writeConfigs {
 		return nil
 	}
-	if len(entries) > 0 {
-		if err := r.commit(ctx, entries...); err != nil {
-			return err
-		}
-	}
-	if err := r.checkOwner(ctx); err != nil {
+	if err := r.setRates(ctx, brokers, r.throttle); err != nil {
 		return err
 	}
-	return r.alterBroker(ctx, id, edits...)
-}
-
-func (r *runner) freshBrokers(ctx context.Context) ([]*broker, error) {
-	if err := r.commit(ctx); err != nil {
-		return nil, err
-	}
-	return r.readBrokers(ctx)
-}
-
-// prepareBrokers sets the cordons and the throttle rates on the live brokers.
-func (r *runner) prepareBrokers(ctx context.Context) error {
-	brokers, err := r.freshBrokers(ctx)
-	if err != nil {
-		return err
-	}
-	var live []int32
 	for _, b := range brokers {
-		if b.Alive {
-			live = append(live, b.ID)
-		}
 		if !r.removes(b.ID) || !b.supportsCordon() || b.configs.value(cordonKey) == "*" {
 			continue
 		}
@@ -65,59 +53,68 @@ func (r *runner) prepareBrokers(ctx context.Context) error {
 		if b.configs.setOn(b.ID, cordonKey) {
 			e = newEntry(cordonEntry, b.ID, hex.EncodeToString([]byte(b.configs.value(cordonKey))))
 		}
-		if err := r.changeBroker(ctx, b.ID, []edit{e.add()}, []edit{set(cordonKey, "*")}); err != nil {
+		e = cmp.Or(r.journal.cordon(b.ID), e) // someone may have lifted the cordon during the operation
+		if err := r.changeBroker(ctx, b.ID, []entry{e}, []edit{set(cordonKey, "*")}); err != nil {
 			return err
 		}
 		r.cordonedAt = time.Now()
 	}
-	if err = r.setRates(ctx, brokers); err == nil {
-		r.prepared = live
-	}
-	return err
-}
-
-// undoCordon returns the edit that restores a broker's cordon, unless someone else has set or changed it.
-func (j journal) undoCordon(b *broker) []edit {
-	for _, e := range j.entries(cordonEntry) {
-		f := e.fields()
-		if parseID(f[0]) != b.ID || b.configs.value(cordonKey) != "*" {
-			continue
-		}
-		if len(f) == 1 {
-			return []edit{unset(cordonKey)}
-		}
-		if previous, err := hex.DecodeString(f[1]); err == nil {
-			return []edit{set(cordonKey, string(previous))}
-		}
-	}
 	return nil
 }
 
-// restoreBrokers removes the operation's rates, and its cordons except on the emptied brokers. The entries of a broker
-// that is down and may return stay in the journal for a later run.
-func (r *runner) restoreBrokers(ctx context.Context, emptied []int32) ([]*broker, error) {
-	brokers, err := r.freshBrokers(ctx)
-	if err != nil {
-		return nil, err
+// cordon returns a broker's cordon entry, or "".
+func (j journal) cordon(broker int32) entry {
+	return cmp.Or(filter(j.entries(cordonEntry), func(e entry) bool { return parseID(e.fields()[0]) == broker })...)
+}
+
+// undoCordon restores a broker's cordon, unless someone else has set or changed it.
+func (r *runner) undoCordon(ctx context.Context, b *broker) error {
+	e, restore := r.journal.cordon(b.ID), unset(cordonKey)
+	if e == "" || b.configs.value(cordonKey) != "*" {
+		return nil
 	}
-	for _, b := range r.journal.withDefault(brokers) {
-		var edits []edit
-		if !slices.Contains(emptied, b.ID) {
-			edits = r.journal.undoCordon(b)
+	if f := e.fields(); len(f) > 1 {
+		previous, _ := hex.DecodeString(f[1]) // the entry is well-formed
+		restore = set(cordonKey, string(previous))
+	}
+	delete(b.configs, cordonKey)
+	return r.change(ctx, b.ID, restore)
+}
+
+// finish ends an operation that has no moves left. It removes its rates, and its cordons except on the emptied brokers.
+// The entries of a broker that is down and may return stay in the journal for a later run.
+func (r *runner) finish(ctx context.Context, emptied []int32) (brokers []*broker, err error) {
+	if r.access < writeConfigs {
+		r.released = true
+		return r.listBrokers(ctx)
+	}
+	err = r.retry(ctx, func(ctx context.Context) (err error) {
+		if brokers, err = r.readBrokers(ctx); err != nil {
+			return err
 		}
-		for _, s := range sides {
-			if r.journal.ownsRate(b, s) {
-				edits = append(edits, unset(s.rateKey()))
+		for _, b := range filter(brokers, func(b *broker) bool { return !slices.Contains(emptied, b.ID) }) {
+			if err := r.undoCordon(ctx, b); err != nil {
+				return err
 			}
 		}
-		if err := r.changeBroker(ctx, b.ID, nil, edits); err != nil {
-			return nil, err
+		if err := r.checkOwner(ctx); err != nil { // someone may have set another rate since the last poll
+			return err
 		}
+		return r.setRates(ctx, brokers, unlimited)
+	})
+	if err == nil {
+		err = r.release(ctx, brokers, filter(r.journal.entries(rateEntry, cordonEntry), func(e entry) bool {
+			b := findBroker(brokers, parseID(e.fields()[0]))
+			return b.ID != clusterDefault && !b.Alive && !r.unregistered(b) && !slices.Contains(emptied, b.ID)
+		}))
 	}
-	return brokers, r.commit(ctx, removals(filter(r.journal.entries(rateEntry, cordonEntry), func(e entry) bool {
-		b := findBroker(brokers, parseID(e.fields()[0]))
-		return b.ID == clusterDefault || b.Alive || r.unregistered(b) || slices.Contains(emptied, b.ID)
-	})...)...)
+	r.released = err == nil
+	return brokers, err
+}
+
+func (r *runner) liftCordon(broker int32) shell.Command {
+	return r.suggest("kafka-configs", r.bootstrap).Add("--alter").Flag("--broker", broker).
+		Flag("--delete-config", cordonKey)
 }
 
 // cordonWarnings names the cordons that a decommission cannot set or leaves in place, and those that keep a rebalance
@@ -125,14 +122,15 @@ func (r *runner) restoreBrokers(ctx context.Context, emptied []int32) ([]*broker
 func (r *runner) cordonWarnings(brokers []*broker) (warnings []string) {
 	for _, b := range brokers {
 		const risk = "broker %d cannot be cordoned, because %s; new partitions may be placed on it until it is unregistered"
-		lift := r.suggest("kafka-configs", r.bootstrap).Add("--alter").Flag("--broker", b.ID).
-			Flag("--delete-config", cordonKey)
+		lift := r.liftCordon(b.ID)
 		switch {
 		case r.removes(b.ID) && r.journal.has(newEntry(cordonEntry, b.ID)):
 		case r.removes(b.ID) && !b.Alive:
 			warnings = append(warnings, fmt.Sprintf(risk, b.ID, "it is down"))
 		case r.removes(b.ID) && !b.supportsCordon():
 			warnings = append(warnings, fmt.Sprintf(risk, b.ID, "that requires metadata.version 4.3"))
+		case r.removes(b.ID) && r.access < writeConfigs:
+			warnings = append(warnings, fmt.Sprintf(risk, b.ID, "this run changes no configs"))
 		case r.removes(b.ID):
 			warnings = append(warnings, fmt.Sprintf("broker %d stays cordoned afterwards, and so does a new broker with that "+
 				"id; to use the id again, start the broker and run: %s", b.ID, lift))

@@ -8,93 +8,145 @@ import (
 	"maps"
 	"slices"
 
+	"tidemark/internal/base/await"
 	"tidemark/internal/base/lists"
+	"tidemark/internal/human"
 )
 
 func (r *runner) cancelOperation(ctx context.Context) error {
-	if r.journal.empty() {
-		r.printResult(statusIdle)
-		return nil
+	u, err := r.readUnfinished(ctx)
+	if err == nil && r.journal.entries() == nil && await.Sleep(ctx, takeoverDelay) {
+		u, err = r.readUnfinished(ctx) // a running command has now restored a journal that was just erased
 	}
-	if err := r.checkPermissions(ctx, r.journal.moves()); err != nil {
+	err = cmp.Or(err, r.checkConflict())
+	var brokers []*broker
+	if err == nil && !r.needsCleanup(u, nil) {
+		brokers, err = r.listBrokers(ctx)
+	}
+	status := statusIdle
+	if err == nil && r.needsCleanup(u, brokers) {
+		status = statusCanceled
+		brokers, err = r.undo(ctx, u)
+	}
+	if err == nil {
+		err = r.retry(ctx, func(ctx context.Context) error { return r.warnAboutUntouched(ctx, brokers) })
+	}
+	if err == nil {
+		r.printResult(status)
+	}
+	return err
+}
+
+// undo cancels the moves of the unfinished operation, and removes its configs.
+func (r *runner) undo(ctx context.Context, u unfinished) ([]*broker, error) {
+	r.throttle = r.journal.throttle()
+	if err := r.checkPermissions(ctx, u, nil); err != nil {
+		return nil, err
+	}
+	u, err := r.takeOver(ctx)
+	if err != nil {
+		return nil, err
+	}
+	u.running = filter(u.running, func(m move) bool { return !slices.Contains(u.doubtful, idOf(m)) })
+	err = r.retry(ctx, func(ctx context.Context) error {
+		_, refused, err := r.cancelMoves(ctx, u.running)
+		if err == nil { // an earlier run may have been killed just after it canceled its moves
+			err = r.restoreOrder(ctx, r.journal.moves())
+		}
+		if err == nil {
+			_, err = r.setMarks(ctx, u.topics, filter(u.running, func(m move) bool { return refused[idOf(m)] != nil }))
+		}
+		return cmp.Or(err, errors.Join(slices.Collect(maps.Values(refused))...))
+	})
+	if err != nil {
+		return nil, err
+	}
+	if malformed := r.journal.entries(malformedEntry); malformed != nil {
+		r.out.warn(fmt.Sprintf("removing malformed journal entries without undoing what they describe: %q", malformed))
+	}
+	brokers, err := r.finish(ctx, nil)
+	if leftover := r.leftoverError(); err == nil && leftover != nil {
+		err = fmt.Errorf("canceled the operation and %s in progress, but %w", count(r.result.Canceled, "move"), leftover)
+	}
+	return brokers, err
+}
+
+// warnAboutUntouched names what a user might expect --cancel to undo, but what could be someone else's.
+func (r *runner) warnAboutUntouched(ctx context.Context, brokers []*broker) error {
+	running, err := r.reassignments(ctx)
+	if err != nil {
 		return err
 	}
-	if err := r.claim(ctx); err != nil {
-		return err
+	if len(running) > 0 {
+		r.out.warn("these reassignments continue, because someone else may have started them: " +
+			human.List(sortedNames(slices.Collect(maps.Keys(running)))) + "; kafka-reassign-partitions --cancel can stop them")
 	}
-	if err := r.retry(ctx, r.cancelMoves); err != nil {
-		return err
+	for _, b := range brokers {
+		named := r.removes(b.ID) || r.name == decommission && len(r.brokers) == 0
+		if named && b.configs.setOn(b.ID, cordonKey) && b.configs.value(cordonKey) == "*" {
+			r.out.warn(fmt.Sprintf("broker %d stays cordoned; to use it, run: %s", b.ID, r.liftCordon(b.ID)))
+		}
 	}
-	if err := r.retry(ctx, r.dropMalformed); err != nil {
-		return err
-	}
-	if _, err := r.finish(ctx, nil); err != nil {
-		return err
-	}
-	if err := r.leftoverError(); err != nil {
-		return fmt.Errorf("canceled the operation and %s in progress, but %w", count(r.result.Canceled, "move"), err)
-	}
-	r.printResult(statusCanceled)
 	return nil
 }
 
-func (r *runner) dropMalformed(ctx context.Context) error {
-	malformed := r.journal.entries(malformedEntry)
-	if malformed == nil {
-		return nil
-	}
-	r.out.warn(fmt.Sprintf("removing malformed journal entries without undoing what they describe: %q", malformed))
-	return r.commit(ctx, removals(malformed...)...)
-}
-
-// cancelMoves cancels the running moves of the journal, and retires all that have ended.
-func (r *runner) cancelMoves(ctx context.Context) error {
-	moves := r.journal.moves()
-	v, err := r.observe(ctx, metadataRequest(topicsOf(moves)), true)
+// cancelMoves cancels those moves that are still running. It returns them, and the reason for each that continues.
+func (r *runner) cancelMoves(ctx context.Context, moves []move) ([]move, map[partitionID]error, error) {
+	v, err := r.observe(ctx, metadataRequest(topicsOf(moves)))
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
-	targets, unsafe := cancellations(v, moves)
+	targets, refused := cancellations(v, moves)
 	rejected, err := r.reassign(ctx, targets)
 	if err != nil {
+		return nil, nil, err
+	}
+	maps.Copy(refused, rejected)
+	canceled := filter(moves, func(m move) bool { return v.running.includes(m) && refused[idOf(m)] == nil })
+	r.result.Canceled += len(canceled)
+	err = awaitMetadata(ctx, r.contact, propagationTimeout, func() (bool, error) {
+		v, err := r.metadata(ctx, metadataRequest(topicsOf(canceled)))
+		return err == nil && !slices.ContainsFunc(canceled, func(m move) bool {
+			return len(lists.Without(v.partitions[idOf(m)].Replicas, m.From)) > 0 && !v.completed(m)
+		}), err
+	})
+	if err == nil {
+		err = r.restoreOrder(ctx, moves)
+	}
+	return canceled, refused, err
+}
+
+// restoreOrder undoes a side effect of canceling a reassignment: the original replicas are left in another order, which
+// can change the preferred leader.
+func (r *runner) restoreOrder(ctx context.Context, moves []move) error {
+	v, err := r.observe(ctx, metadataRequest(topicsOf(moves)))
+	if err != nil {
 		return err
 	}
-	r.result.Canceled += len(targets) - len(rejected)
-	if v, err = r.observe(ctx, metadataRequest(topicsOf(moves)), true); err != nil {
-		return err
-	}
-	// A canceled reassignment leaves the original replicas in another order, which can change the preferred leader.
-	clear(targets)
+	targets := map[partitionID][]int32{}
 	for _, m := range moves {
 		reordered := slices.Concat(lists.Without(m.To, adding(m)), lists.Without(m.From, m.To))
 		if v.settledOn(idOf(m), reordered) && !slices.Equal(reordered, m.To) && !slices.Equal(reordered, m.From) {
 			targets[idOf(m)] = m.From
 		}
 	}
-	unordered, err := r.reassign(ctx, targets)
-	for _, err := range unordered {
+	rejected, err := r.reassign(ctx, targets)
+	for _, err := range rejected {
 		r.out.warn("the original order of the replicas was not restored: " + err.Error())
-	}
-	if err == nil {
-		err = r.retire(ctx, v, filter(moves, func(m move) bool { return !v.running(m) }))
-	}
-	if err == nil && slices.ContainsFunc(moves, v.running) {
-		return cmp.Or(errors.Join(slices.AppendSeq(unsafe, maps.Values(rejected))...),
-			error(temporaryError{errors.New("a move started while the others were being canceled")}))
 	}
 	return err
 }
 
 // cancellations returns the moves that can be canceled without losing records, and an error for each of the others.
 // The controller would cancel those too if the topic allows unclean leader election.
-func cancellations(v *view, moves []move) (targets map[partitionID][]int32, unsafe []error) {
-	targets = map[partitionID][]int32{}
-	for _, m := range filter(moves, v.running) {
+func cancellations(v *view, moves []move) (targets map[partitionID][]int32, unsafe map[partitionID]error) {
+	targets, unsafe = map[partitionID][]int32{}, map[partitionID]error{}
+	for _, m := range filter(moves, v.running.includes) {
 		if id := idOf(m); len(lists.Without(v.partitions[id].ISR, adding(m))) > 0 {
 			targets[id] = nil
 		} else {
-			unsafe = append(unsafe, fmt.Errorf("cannot cancel the move of %s until one of its original replicas %v is "+
-				"in sync again", id.String(), m.From))
+			unsafe[id] = fmt.Errorf("cannot cancel the move of %s until one of its original replicas %v is in sync again",
+				id.String(), m.From)
 		}
 	}
 	return targets, unsafe

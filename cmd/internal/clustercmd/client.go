@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/placement"
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/lists"
 	"tidemark/internal/kafka"
 )
 
@@ -34,6 +36,24 @@ type temporaryError struct{ error }
 
 func (e temporaryError) Unwrap() error { return e.error }
 
+func isTemporary(err error) bool { return errors.As(err, new(temporaryError)) }
+
+// propagationTimeout bounds the wait for a broker to apply a metadata change.
+const propagationTimeout = 10 * time.Second
+
+// awaitMetadata repeats a read until a broker shows a change.
+func awaitMetadata(ctx context.Context, broker int32, timeout time.Duration, shown func() (bool, error)) error {
+	deadline := time.Now().Add(timeout)
+	for tries := 1; ; tries++ {
+		if ok, err := shown(); ok || err != nil {
+			return err
+		}
+		if time.Now().After(deadline) || !await.Sleep(ctx, cli.Backoff(tries)) {
+			return temporaryError{fmt.Errorf("the metadata of broker %d is out of date", broker)}
+		}
+	}
+}
+
 // retry repeats a step after temporary errors.
 func (c *client) retry(ctx context.Context, step func(context.Context) error) error {
 	deadline := time.Now().Add(c.admin.Timeout())
@@ -42,7 +62,7 @@ func (c *client) retry(ctx context.Context, step func(context.Context) error) er
 		if err == nil {
 			err = step(ctx)
 		}
-		if !errors.As(err, new(temporaryError)) || c.onRetry == nil && time.Now().After(deadline) ||
+		if !isTemporary(err) || c.onRetry == nil && time.Now().After(deadline) ||
 			!await.Sleep(ctx, cli.Backoff(tries)) {
 			return err
 		}
@@ -124,6 +144,12 @@ func byTopic(ids []partitionID) map[string][]int32 {
 type move = placement.Move
 
 func idOf(m move) partitionID { return partitionID{Topic: m.Topic, Partition: m.Index} }
+
+func compareMoves(a, b move) int {
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Index, b.Index))
+}
+
+func sameBrokers(a, b []int32) bool { return len(a) == len(b) && len(lists.Without(a, b)) == 0 }
 
 func idsOf(moves []move) (ids []partitionID) {
 	for _, m := range moves {

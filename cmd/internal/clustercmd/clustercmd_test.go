@@ -2,6 +2,7 @@ package clustercmd
 
 import (
 	"io"
+	"slices"
 	"strings"
 	"testing"
 
@@ -63,7 +64,7 @@ func TestJournalSeparatesMalformedEntries(t *testing.T) {
 
 func TestCancelNeedsAnOriginalReplicaInSync(t *testing.T) {
 	m := move{Topic: "orders", From: []int32{1}, To: []int32{1, 2, 3}}
-	v := &view{targets: map[partitionID][]int32{idOf(m): m.To},
+	v := &view{running: reassignments{idOf(m): m},
 		partitions: map[partitionID]kmsg.MetadataResponseTopicPartition{idOf(m): {ISR: []int32{2}}}}
 	if targets, unsafe := cancellations(v, []move{m}); len(targets) != 0 || len(unsafe) != 1 {
 		t.Errorf("got %v and %v, want only an error", targets, unsafe)
@@ -77,8 +78,9 @@ func TestOnlyUsableLogDirectoriesCount(t *testing.T) {
 	var some, none broker
 	some.setLogDirs([]kmsg.DescribeLogDirsResponseDir{usable, cordoned, usable})
 	none.setLogDirs([]kmsg.DescribeLogDirsResponseDir{failed, cordoned})
-	if some.Broker != (placement.Broker{TotalBytes: 200, UsableBytes: 20}) || !some.allLogsKnown ||
-		none.Broker != (placement.Broker{Cordoned: true}) || none.allLogsKnown {
+	want := slices.Repeat([]placement.Volume{{TotalBytes: 100, UsableBytes: 10}}, 2)
+	if !slices.Equal(some.volumes(), want) || some.Cordoned || !some.allLogsKnown ||
+		none.volumes() != nil || !none.Cordoned || none.allLogsKnown {
 		t.Errorf("got %+v and %+v", some, none)
 	}
 }

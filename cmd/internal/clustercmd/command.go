@@ -2,8 +2,10 @@
 // cluster with standard requests. Package placement makes the plans. The subcommand accept-loss moves nothing, and
 // uses a request that only Tidemark serves.
 //
-// The command can be killed at any point, so it keeps a journal in the cluster. An entry is written before the change
-// that it describes, and removed after that change has ended or been undone. Every step can be repeated.
+// The command can be killed at any point, and other tools can change its configs. So each poll compares the running
+// reassignments, the log directories and the configs with the plan, and every step can be repeated. A journal in the
+// cluster's default configs keeps runs apart and says what to undo. If it is lost, a running command writes it again,
+// and a new one recognizes its moves by their throttles.
 package clustercmd
 
 import (
@@ -25,12 +27,17 @@ const commonHelp = `Without --apply, the command only prints its plan. With --ap
 throttle, elects the preferred leaders, removes its throttle, and returns. It works on Tidemark
 and Apache Kafka, and does not change other people's throttles or reassignments.
 
-If the command is interrupted, the moves that have started continue with their throttle. Run it
-again from any machine to resume, optionally with another --throttle, or pass --cancel to stop
-those moves. Completed moves are not undone. A cluster runs one operation at a time.
+A move starts only if it fits in its log directory, and is canceled if that runs out of space.
+The command also restores its throttle if someone removes it.
+
+If the command is interrupted, the moves that have started continue with their throttle, but
+without these checks. Run it again from any machine to resume, optionally with another
+--throttle, or pass --cancel to stop those moves. Completed moves are not undone. A cluster runs
+one operation at a time.
 
 A plan needs Describe and DescribeConfigs permission on the cluster and the topics. Applying it
-also needs Alter on the cluster, and AlterConfigs on both.
+also needs Alter on the cluster, and AlterConfigs on both. With --throttle none, the config
+permissions are optional, but --cancel and cordons need them on the cluster.
 
 Exit status: 0 if the plan was printed, completed or canceled, 1 if it is impossible or failed,
 128 plus the signal number after a signal.`

@@ -86,10 +86,17 @@ func (c *client) topicConfigs(ctx context.Context, topics []string, keys ...stri
 	return c.describeConfigs(ctx, c.contact, kmsg.ConfigResourceTypeTopic, topics, keys...)
 }
 
-// defaultsAt returns the cluster-wide dynamic configs as one broker knows them.
-func (c *client) defaultsAt(ctx context.Context, broker int32) (configs, error) {
-	all, err := c.describeConfigs(ctx, broker, kmsg.ConfigResourceTypeBroker, []string{""})
-	return all[""], err
+func brokerResource(broker int32) string {
+	if broker == clusterDefault {
+		return ""
+	}
+	return strconv.Itoa(int(broker))
+}
+
+// brokerConfigs asks a broker for its own configs, or for those of clusterDefault.
+func (c *client) brokerConfigs(ctx context.Context, at, broker int32, keys ...string) (configs, error) {
+	all, err := c.describeConfigs(ctx, at, kmsg.ConfigResourceTypeBroker, []string{brokerResource(broker)}, keys...)
+	return all[brokerResource(broker)], err
 }
 
 // alterConfigs applies the edits of each resource atomically, and ignores deleted topics.
@@ -118,10 +125,26 @@ func (c *client) alterConfigs(ctx context.Context, at int32, kind kmsg.ConfigRes
 }
 
 // alterBroker edits the configs of clusterDefault or of a live broker. No other broker accepts changes on its behalf.
-func (c *client) alterBroker(ctx context.Context, broker int32, edits ...edit) error {
-	name := strconv.Itoa(int(broker))
+// It returns the configs once they show the edits.
+func (c *client) alterBroker(ctx context.Context, broker int32, edits ...edit) (configs, error) {
+	at := broker
 	if broker == clusterDefault {
-		broker, name = c.contact, ""
+		at = c.contact
 	}
-	return c.alterConfigs(ctx, broker, kmsg.ConfigResourceTypeBroker, map[string][]edit{name: edits}, false)
+	err := c.alterConfigs(ctx, at, kmsg.ConfigResourceTypeBroker, map[string][]edit{brokerResource(broker): edits}, false)
+	if err != nil {
+		return nil, err
+	}
+	var current configs
+	pending := func(e edit) bool { // a broker may hide a value, or drop the leading zero of a number
+		shown := current[e.Name].Value
+		return current.setOn(broker, e.Name) != (e.Value != nil) ||
+			e.Value != nil && shown != nil && *shown != *e.Value && mark+*shown != *e.Value
+	}
+	// The wait is short, because another tool may have reverted the edits already.
+	err = awaitMetadata(ctx, at, pollInterval, func() (_ bool, err error) {
+		current, err = c.brokerConfigs(ctx, at, broker)
+		return !slices.ContainsFunc(edits, pending), err
+	})
+	return current, err
 }

@@ -4,24 +4,51 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/lists"
 	"tidemark/internal/human"
 )
 
-const pollInterval = time.Second
+const (
+	pollInterval = time.Second
+	// pollTimeout keeps a broker that does not respond from delaying the checks of the other brokers' disks.
+	pollTimeout = 5 * time.Second
+)
+
+// activeMove is a move that has been sent to the controller, and whose outcome is not known yet.
+type activeMove struct {
+	move
+	topicID [16]byte
+	// accepted is set if the controller has started the move, and this run has not tried to cancel it.
+	accepted     bool
+	ended, short stopwatch
+}
+
+// stopwatch measures how long a condition has held without interruption.
+type stopwatch struct{ since time.Time }
+
+func (w *stopwatch) exceeds(limit time.Duration, holds bool) bool {
+	if !holds {
+		w.since = time.Time{}
+	} else if w.since.IsZero() {
+		w.since = time.Now()
+	}
+	return holds && time.Since(w.since) >= limit
+}
 
 // execution runs the moves of one plan, a bounded number at a time.
 type execution struct {
 	*runner
 	queue     []move
-	active    []move                   // the moves in the journal
-	started   map[partitionID][16]byte // the topic id of each move that this execution has started
+	active    []*activeMove
+	marked    []string              // the topics that may have marks
+	sizes     map[partitionID]int64 // of the partitions that were moving at the last poll
+	noRoom    stopwatch             // no move runs, and none fits
 	elections []partitionID
 	limits    []foreignLimit
 	outdated  bool  // the plan was made for another state of the cluster
@@ -29,35 +56,47 @@ type execution struct {
 	progress  progress
 }
 
-func newExecution(r *runner, p *plan) *execution {
-	e := &execution{runner: r, queue: slices.Clone(p.Moves), active: r.journal.moves(), elections: p.elections,
-		limits: p.limits, started: map[partitionID][16]byte{}, outdated: len(p.running) > 0}
-	for i, m := range e.active {
-		if k := slices.IndexFunc(p.running, func(known move) bool { return idOf(known) == idOf(m) }); k >= 0 {
-			e.active[i].Bytes = p.running[k].Bytes
+func newExecution(r *runner, p *plan, u unfinished) *execution {
+	e := &execution{runner: r, queue: slices.Clone(p.Moves), marked: u.topics, elections: p.elections, limits: p.limits}
+	// As in the planner, large partitions go first, because small ones fit into the space that is left.
+	slices.SortStableFunc(e.queue, func(a, b move) int { return cmp.Compare(b.Bytes, a.Bytes) })
+	for _, m := range u.running {
+		if i := slices.IndexFunc(p.running, func(known move) bool { return idOf(known) == idOf(m) }); i >= 0 {
+			m.Bytes = p.running[i].Bytes
 		}
+		e.active = append(e.active, &activeMove{move: m, accepted: true})
 	}
 	e.progress = progress{moves: len(p.Moves) + len(p.running), bytes: p.Bytes, advancedAt: time.Now()}
 	return e
 }
 
+func (e *execution) activeMoves() (moves []move) {
+	for _, a := range e.active {
+		moves = append(moves, a.move)
+	}
+	return moves
+}
+
+// done reports whether the execution has left no moves and no marks.
+func (e *execution) done() bool { return len(e.active)+len(e.marked) == 0 }
+
 func (e *execution) run(ctx context.Context) error {
 	defer e.out.endProgress()
-	if len(e.active) > 0 {
-		if err := e.retry(ctx, e.resume); err != nil {
-			return err
-		}
+	// Writing the journal also brings the contact up to date, so that the first poll notices an outdated plan.
+	err := e.retry(ctx, func(ctx context.Context) error { return e.record(ctx, nil, nextMoves(e.queue)) })
+	if err != nil {
+		return err
 	}
-	for polls := 1; len(e.queue)+len(e.active) > 0; polls++ {
+	for polls := 1; len(e.queue) > 0 || !e.done(); polls++ {
+		if !await.Sleep(ctx, cli.Backoff(polls)) {
+			return ctx.Err()
+		}
 		before := len(e.queue) + len(e.active)
-		if err := e.advance(ctx); err != nil {
+		if err := e.retry(ctx, e.poll); err != nil {
 			return err
 		}
 		if len(e.queue)+len(e.active) < before {
-			polls = 1 // small partitions move in much less than the longest backoff
-		}
-		if !await.Sleep(ctx, cli.Backoff(polls)) {
-			return ctx.Err()
+			polls = 0 // small partitions move in much less than the longest backoff
 		}
 	}
 	if e.failure != nil {
@@ -66,151 +105,177 @@ func (e *execution) run(ctx context.Context) error {
 	return e.retry(ctx, func(ctx context.Context) error { return e.elect(ctx, e.elections) })
 }
 
-// resume applies this run's throttle to the moves of an earlier run, and retires those that have ended.
-func (e *execution) resume(ctx context.Context) error {
-	if err := e.retireEnded(ctx); err != nil {
-		return err
-	}
-	return e.throttleMoves(ctx, e.active)
-}
+// nextMoves bounds the part of a queue that a poll examines and the journal lists.
+func nextMoves(queue []move) []move { return queue[:min(len(queue), maxMovesLimit)] }
 
-// advance polls the cluster once, retires the moves that have ended, and starts the next ones.
-func (e *execution) advance(ctx context.Context) error {
-	var v *view
-	err := e.retry(ctx, func(ctx context.Context) (err error) {
-		v, err = e.observe(ctx, metadataRequest(topicsOf(e.active)), false)
-		if err == nil && !slices.Equal(v.live, e.prepared) {
-			err = e.prepareBrokers(ctx)
-		}
-		if err == nil && len(filter(e.active, v.running)) < len(e.active) {
-			err = e.retireEnded(ctx)
-		}
-		return err
-	})
+// poll reads the state of the cluster, and makes the changes that this state requires.
+func (e *execution) poll(ctx context.Context) error {
+	s, candidates, err := e.read(ctx)
 	if err != nil {
 		return err
 	}
-	e.reportProgress(ctx, v)
-	batch := e.nextBatch(v)
-	if len(batch) == 0 {
-		return nil
+	if err := e.retireEnded(ctx, s.view); err != nil {
+		return err
 	}
-	e.active = append(e.active, batch...)
-	return e.retry(ctx, func(ctx context.Context) error { return e.start(ctx, batch) })
+	if err := e.protectDisks(ctx, s); err != nil {
+		return err
+	}
+	e.reportProgress(s)
+	batch, destinations := e.nextBatch(s, candidates)
+	if err := e.configure(ctx, s, batch); err != nil {
+		return err
+	}
+	return e.start(ctx, s.view, batch, destinations)
 }
 
-// missingBrokers returns the brokers that are down and without which a move cannot complete. A move that lowers the
-// replication factor needs all replicas that stay.
-func missingBrokers(v *view, m move) []int32 {
-	needed := adding(m)
-	if len(m.To) < len(m.From) {
-		needed = m.To
-	}
-	return slices.DeleteFunc(slices.Clone(needed), v.alive)
-}
-
-// nextBatch takes the moves that can start now from the queue.
-func (e *execution) nextBatch(v *view) (batch []move) {
-	if e.failure != nil {
-		e.queue = nil
-	}
-	e.queue = slices.DeleteFunc(e.queue, func(m move) bool {
-		switch {
-		case v.targets[idOf(m)] != nil:
-			e.outdated = true
-		case len(e.active)+len(batch) < e.maxMoves && len(missingBrokers(v, m)) == 0:
-			batch = append(batch, m)
-		default:
-			return false
-		}
-		return true
-	})
-	return batch
-}
-
-// start records, throttles and starts moves. It skips partitions that have changed since the plan was made, and
-// those whose destination has been cordoned since.
-func (e *execution) start(ctx context.Context, batch []move) error {
-	var entries []edit
-	for _, m := range batch {
-		entries = append(entries, entryOf(m).add())
-	}
-	v, err := e.observe(ctx, metadataRequest(topicsOf(batch)), true, entries...)
+// read returns a snapshot of the running reassignments, and of the queued moves that could start next.
+func (e *execution) read(ctx context.Context) (s *snapshot, candidates []move, err error) {
+	v, err := e.metadata(ctx, metadataRequest(nil))
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
-	s, err := e.readLogsOf(ctx, v, batch)
-	if err != nil {
-		return err
+	candidates = nextMoves(filter(e.queue, func(m move) bool { return len(missingBrokers(v, m)) == 0 }))
+	s = &snapshot{earlierSizes: e.sizes}
+	if s.view, err = e.observe(ctx, metadataRequest(topicsOf(append(e.activeMoves(), candidates...)))); err != nil {
+		return nil, nil, err
 	}
-	cordoned := func(id int32) bool { return findBroker(s.brokers, id).Cordoned }
-	batch = filter(batch, func(m move) bool {
-		return v.settledOn(idOf(m), m.From) && !slices.ContainsFunc(adding(m), cordoned)
-	})
-	if err := e.throttleMoves(ctx, batch); err != nil {
-		return err
+	if len(e.active) > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, pollTimeout)
+		defer cancel()
 	}
-	targets := map[partitionID][]int32{}
-	for _, m := range batch {
-		targets[idOf(m)], e.started[idOf(m)] = m.To, v.topicIDs[m.Topic]
+	s.brokers, err = e.pollBrokers(ctx, s.live, slices.AppendSeq(slices.Clone(candidates), maps.Values(s.running)))
+	s.countRunning()
+	e.sizes = map[partitionID]int64{}
+	for _, id := range slices.AppendSeq(idsOf(candidates), maps.Keys(s.running)) {
+		e.sizes[id] = s.size(id)
 	}
-	rejected, err := e.reassign(ctx, targets)
-	for _, m := range batch {
-		e.fail(rejected[idOf(m)])
-	}
-	return err
+	return s, candidates, err
 }
 
 func (e *execution) fail(err error) {
-	if err != nil && e.failure == nil {
+	if e.failure == nil {
 		e.out.notice("failure", "starting no further moves: %v", err)
+		e.failure = err
 	}
-	e.failure = cmp.Or(e.failure, err)
 }
 
-func (e *execution) retireEnded(ctx context.Context) error {
-	v, err := e.observe(ctx, metadataRequest(topicsOf(e.active)), true)
+// retireEnded finds the outcome of the moves that the controller no longer lists. The contact's metadata can be older
+// than that list, so only a completed move is recognized at once.
+func (e *execution) retireEnded(ctx context.Context, v *view) error {
+	err := e.elect(ctx, idsOf(filter(e.activeMoves(), func(m move) bool {
+		return v.completed(m) && v.partitions[idOf(m)].Leader != m.To[0]
+	})))
 	if err != nil {
 		return err
 	}
-	ended := filter(e.active, func(m move) bool { return !v.running(m) })
-	if err := e.retire(ctx, v, ended); err != nil {
-		return err
-	}
-	e.active = filter(e.active, v.running)
-	for _, m := range ended {
-		topicID, exists := v.topicIDs[m.Topic]
-		originalID, started := e.started[idOf(m)]
-		switch id := idOf(m); {
-		case v.settledOn(id, m.To):
+	e.active = slices.DeleteFunc(e.active, func(a *activeMove) bool {
+		id, running := idOf(a.move), v.running.includes(a.move)
+		topicID, exists := v.topicIDs[a.Topic]
+		a.topicID = cmp.Or(a.topicID, topicID)
+		switch certain := a.ended.exceeds(propagationTimeout, !running); {
+		case running:
+			a.accepted = true
+			return false
+		case !exists || topicID != a.topicID:
+			e.outdated = true
+		case v.completed(a.move), certain && v.settledOn(id, a.To):
 			e.result.Moves++
-			e.result.Bytes += m.Bytes
-		case started && exists && topicID == originalID:
+			e.result.Bytes += a.Bytes
+			clear(e.shortages)
+		case !certain:
+			return false
+		case a.accepted:
 			e.fail(fmt.Errorf("someone else canceled or replaced the reassignment of %s", id.String()))
 		default:
-			e.outdated = true
+			e.queue = append(e.queue, a.move)
 		}
-	}
+		return true
+	})
 	return nil
 }
 
-// retire elects the leaders of moves that have ended, and removes their throttles and journal entries. A throttle must
-// not outlast its move, because the traffic of an in-sync replica would count against the rate of the others.
-func (r *runner) retire(ctx context.Context, v *view, ended []move) error {
-	err := r.elect(ctx, idsOf(filter(ended, func(m move) bool {
-		return v.settledOn(idOf(m), m.To) && v.partitions[idOf(m)].Leader != m.To[0]
-	})))
-	if err == nil {
-		err = r.editLists(ctx, kmsg.IncrementalAlterConfigOpSubtract, ended)
+// configure writes whatever is missing from the journal, cordons and throttles for the active moves and the next batch.
+func (e *execution) configure(ctx context.Context, s *snapshot, batch []move) error {
+	if err := e.record(ctx, s.running, batch); err != nil {
+		return err
 	}
+	if err := e.prepareBrokers(ctx, s.brokers); err != nil {
+		return err
+	}
+	var moves []move
+	if e.throttle != unlimited {
+		moves = append(e.activeMoves(), batch...)
+	}
+	e.marked = lists.Distinct(append(e.marked, topicsOf(moves)...))
+	added, err := e.setMarks(ctx, e.marked, moves)
 	if err != nil {
 		return err
 	}
+	if restored := lists.Without(added, topicsOf(batch)); len(restored) > 0 {
+		e.out.notice("marks", "the moves of %s were not throttled; restored the lists of throttled replicas",
+			human.List(restored))
+	}
+	e.marked = topicsOf(moves)
+	return nil
+}
+
+// record makes the journal list the active moves and a batch, and no reassignment that someone else has started. It
+// adds the next moves in advance, because a Kafka node logs its whole configuration after each change.
+func (e *execution) record(ctx context.Context, running reassignments, batch []move) error {
+	if e.access < writeConfigs {
+		return nil
+	}
+	needed := append(e.activeMoves(), batch...)
+	missing := func(m move) bool { return !e.journal.has(entryOf(m)) }
+	own := idsOf(e.activeMoves())
+	foreign := func(m move) bool { return running.includes(m) && !slices.Contains(own, idOf(m)) }
+	if !slices.ContainsFunc(needed, missing) && !slices.ContainsFunc(e.journal.moves(), foreign) {
+		return nil
+	}
 	var entries []entry
-	for _, m := range ended {
+	for _, m := range e.activeMoves() {
 		entries = append(entries, entryOf(m))
 	}
-	return r.commit(ctx, removals(entries...)...)
+	for _, m := range slices.Concat(batch, nextMoves(e.queue)) {
+		if !running.has(idOf(m)) && !slices.Contains(own, idOf(m)) {
+			entries = append(entries, entryOf(m))
+		}
+	}
+	return e.change(ctx, clusterDefault, e.journal.replace(moveEntry, lists.Distinct(entries)...)...)
+}
+
+// start sends moves to the controller, except for partitions that someone else has begun to reassign during this poll.
+func (e *execution) start(ctx context.Context, v *view, batch []move, dirs map[destination][]partitionID) error {
+	if len(batch) == 0 {
+		return nil
+	}
+	for to, ids := range dirs {
+		if err := e.chooseDirectory(ctx, to, ids); isTemporary(err) {
+			return err
+		} else if err != nil {
+			e.fail(err)
+			return nil
+		}
+	}
+	running, err := e.reassignments(ctx)
+	if err != nil {
+		return err
+	}
+	targets := map[partitionID][]int32{}
+	for _, m := range filter(batch, func(m move) bool { return !running.has(idOf(m)) }) {
+		targets[idOf(m)], e.active = m.To, append(e.active, &activeMove{move: m, topicID: v.topicIDs[m.Topic]})
+	}
+	e.dequeue(slices.Collect(maps.Keys(targets)))
+	rejected, err := e.reassign(ctx, targets)
+	e.active = slices.DeleteFunc(e.active, func(a *activeMove) bool {
+		id := idOf(a.move)
+		if a.accepted = a.accepted || err == nil && targets[id] != nil; rejected[id] != nil {
+			e.fail(rejected[id])
+		}
+		return rejected[id] != nil
+	})
+	return err
 }
 
 func (r *runner) elect(ctx context.Context, ids []partitionID) error {

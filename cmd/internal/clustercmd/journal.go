@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/base/lists"
 	"tidemark/internal/broker/settings"
 )
 
@@ -20,7 +21,7 @@ const journalPrefix = settings.JournalPrefix
 const (
 	commandEntry  = "command"  // the words of the unfinished operation
 	ownerEntry    = "owner"    // the id of the run that may make changes
-	barrierEntry  = "barrier"  // a run's id and a sequence number; see runner.writeJournal
+	barrierEntry  = "barrier"  // a run's id and a sequence number; only version 0.4.0 writes it
 	throttleEntry = "throttle" // the value of --throttle
 	moveEntry     = "move"     // topic, partition, original replicas, target replicas
 	rateEntry     = "rate"     // broker, side, the rate that the operation has set
@@ -42,7 +43,12 @@ func newEntry(kind string, fields ...any) entry {
 
 func (e entry) fields() []string { return strings.Split(string(e), "/")[2:] }
 
-func (e entry) add() edit { return set(string(e), "1") }
+func additions(entries ...entry) (edits []edit) {
+	for _, e := range entries {
+		edits = append(edits, set(string(e), "1"))
+	}
+	return edits
+}
 
 func removals(entries ...entry) (edits []edit) {
 	for _, e := range entries {
@@ -56,7 +62,7 @@ type journal struct{ configs }
 
 func (j journal) has(e entry) bool { return j.setOn(clusterDefault, string(e)) }
 
-// wellFormed matches the entries that this version writes. Users are told to paste a command entry into a shell, so it
+// wellFormed matches the entries that this version knows. Users are told to paste a command entry into a shell, so it
 // must have no special characters.
 var wellFormed = regexp.MustCompile("^" + regexp.QuoteMeta(journalPrefix) + "(" + strings.Join([]string{
 	commandEntry + "/(" + rebalance + "|" + decommission + "|" + setFactor + `)(/[\w.-]+)*`,
@@ -76,10 +82,10 @@ func (e entry) kind() string {
 	return kind
 }
 
-// entries returns the entries of some kinds, sorted.
+// entries returns the entries of some kinds, or of all, sorted.
 func (j journal) entries(kinds ...string) (found []entry) {
 	for key := range j.configs {
-		if strings.HasPrefix(key, journalPrefix) && slices.Contains(kinds, entry(key).kind()) {
+		if strings.HasPrefix(key, journalPrefix) && (kinds == nil || slices.Contains(kinds, entry(key).kind())) {
 			found = append(found, entry(key))
 		}
 	}
@@ -87,9 +93,9 @@ func (j journal) entries(kinds ...string) (found []entry) {
 	return found
 }
 
-// replace returns the edits that make e the only entry of its kind.
-func (j journal) replace(kind string, e entry) []edit {
-	return append(removals(filter(j.entries(kind), func(old entry) bool { return old != e })...), e.add())
+// replace returns the edits that make some entries the only ones of their kind.
+func (j journal) replace(kind string, entries ...entry) []edit {
+	return append(removals(lists.Without(j.entries(kind), entries)...), additions(entries...)...)
 }
 
 // command returns the unfinished operation, or "".
@@ -103,6 +109,9 @@ func (j journal) command() string {
 
 // throttle returns the --throttle of the unfinished operation, or 0.
 func (j journal) throttle() (r rate) {
+	if value := j.value(followerSide.rateKey()); hasMark(value) {
+		_ = r.Set(value)
+	}
 	for _, e := range j.entries(throttleEntry) {
 		_ = r.Set(e.fields()[0]) // the default applies if the number is out of range
 	}
@@ -118,17 +127,12 @@ func (e entry) move() move {
 	return move{Topic: f[0], Index: parseID(f[1]), From: parseIDs(f[2]), To: parseIDs(f[3])}
 }
 
-// moves returns the moves that may have started and whose throttle may still be set.
+// moves returns the moves that the operation has started or is about to start.
 func (j journal) moves() (moves []move) {
 	for _, e := range j.entries(moveEntry) {
 		moves = append(moves, e.move())
 	}
 	return moves
-}
-
-func (j journal) empty() bool {
-	return j.entries(commandEntry, ownerEntry, barrierEntry, throttleEntry, moveEntry, rateEntry, cordonEntry,
-		malformedEntry) == nil
 }
 
 func parseID(text string) int32 {

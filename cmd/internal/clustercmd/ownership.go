@@ -4,136 +4,144 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"tidemark/cmd/internal/cli"
 	"tidemark/internal/base/await"
+	"tidemark/internal/base/lists"
 )
 
-var errReplaced = errors.New("another run of tidemark cluster has taken over or canceled the operation")
+var (
+	errReplaced  = errors.New("another run of tidemark cluster has taken over or canceled the operation")
+	errContested = errors.New("another run of tidemark cluster started at the same time")
+)
 
-// propagationTimeout bounds the wait for a broker to apply a metadata change.
-const propagationTimeout = 10 * time.Second
-
-// awaitJournal waits until a broker's copy of the journal satisfies a condition.
-func (c *client) awaitJournal(ctx context.Context, broker int32, holds func(journal) bool) (journal, error) {
-	deadline := time.Now().Add(propagationTimeout)
-	for tries := 1; ; tries++ {
-		defaults, err := c.defaultsAt(ctx, broker)
-		if j := (journal{defaults}); err != nil || holds(j) {
-			return j, err
-		}
-		if time.Now().After(deadline) || !await.Sleep(ctx, cli.Backoff(tries)) {
-			return journal{}, temporaryError{fmt.Errorf("the metadata of broker %d is out of date", broker)}
-		}
-	}
-}
+// takeoverDelay is how long a run that takes over waits before its first change. That lets the previous run see the new
+// owner, and covers the one request that it may have in flight. Kafka has no conditional writes that could fence it.
+const takeoverDelay = 3 * time.Second
 
 func (r *runner) owner() entry { return newEntry(ownerEntry, r.id) }
 
-func (r *runner) barrier() entry { return newEntry(barrierEntry, r.id, r.commits) }
-
 // checkOwner precedes each change, because a run can be suspended or disconnected for any time between two requests.
+// It reloads the journal, and writes it again if it has been erased.
 func (r *runner) checkOwner(ctx context.Context) error {
-	if err := r.readJournal(ctx); err != nil || r.journal.has(r.owner()) && r.journal.has(r.barrier()) {
+	now := time.Now().Round(0) // the monotonic clock stops while the machine sleeps
+	j, err := r.readJournal(ctx)
+	switch {
+	case err != nil:
 		return err
+	case j.has(r.owner()) && r.acquiring:
+		return r.acquire(ctx, nil)
+	case j.has(r.owner()):
+		r.journal, r.ownedAt = j, now
+		return nil
+	case j.entries(ownerEntry) != nil:
+		return errReplaced
+	case r.access < writeConfigs:
+		return nil
 	}
-	return r.writeJournal(ctx) // the contact may only be lagging
+	// A run that cancels the operation also leaves no journal, but it needs takeoverDelay, and ends all moves.
+	if time.Since(r.ownedAt) >= takeoverDelay {
+		running, err := r.reassignments(ctx)
+		if err != nil || !slices.ContainsFunc(r.journal.moves(), running.includes) {
+			return cmp.Or(err, errReplaced)
+		}
+	}
+	r.out.notice("journal", "someone removed the journal from the cluster's default configs; restoring it")
+	return r.acquire(ctx,
+		additions(append(r.journal.entries(commandEntry, throttleEntry, moveEntry, rateEntry, cordonEntry), r.owner())...))
 }
 
-// commit edits the journal if this run still owns it. Afterwards, the contact knows every earlier change.
-func (r *runner) commit(ctx context.Context, edits ...edit) error {
-	if err := r.checkOwner(ctx); err != nil {
-		return err
-	}
-	return r.writeJournal(ctx, edits...)
-}
-
-// writeJournal edits the journal, and waits until the contact shows the new barrier entry. Brokers apply metadata in
-// order, so the contact is then up to date. It fails if this run turns out not to be an owner.
-func (r *runner) writeJournal(ctx context.Context, edits ...edit) error {
-	previous := r.barrier()
-	r.commits++
-	edits = slices.Concat(edits, removals(previous), []edit{r.barrier().add()})
-	if err := r.alterBroker(ctx, clusterDefault, edits...); err != nil {
-		return err
-	}
-	j, err := r.awaitCommit(ctx, r.contact)
+// acquire makes edits that add this run as an owner, and withdraws if it is not the only one.
+func (r *runner) acquire(ctx context.Context, edits []edit) error {
+	now := time.Now().Round(0)
+	r.acquiring = true
+	defaults, err := r.alterBroker(ctx, clusterDefault, edits...)
 	if err != nil {
 		return err
 	}
-	if r.journal = j; !j.has(r.owner()) {
-		return cmp.Or(r.withdraw(ctx), errReplaced)
+	r.journal, r.ownedAt = journal{defaults}, now
+	if len(r.journal.entries(ownerEntry)) > 1 || r.checkConflict() != nil {
+		_, err := r.alterBroker(ctx, clusterDefault, removals(r.owner())...)
+		if r.claimed {
+			return cmp.Or(err, errReplaced)
+		}
+		return cmp.Or(err, errContested)
 	}
+	r.acquiring = false
 	return nil
 }
 
-// withdraw removes this run's own entries, and leaves the operation to another run.
-func (r *runner) withdraw(ctx context.Context) error {
-	return r.alterBroker(ctx, clusterDefault, removals(r.owner(), r.barrier())...)
-}
-
-// awaitCommit waits until a broker has applied the latest commit.
-func (r *runner) awaitCommit(ctx context.Context, broker int32) (journal, error) {
-	return r.awaitJournal(ctx, broker, func(j journal) bool { return j.has(r.barrier()) })
-}
-
-// takeoverDelay covers the one request that a previous run may have in flight after its last checkOwner. Kafka has no
-// conditional writes that could fence it.
-const takeoverDelay = 2 * time.Second
-
-// claim makes this run the owner of the journal. It replaces only the owners that it saw when it planned, and yields to
-// a run that has started since.
-func (r *runner) claim(ctx context.Context) error {
-	takesOver := len(r.journal.entries(ownerEntry)) > 0
-	edits := r.journal.replace(ownerEntry, r.owner())
-	r.claimed = true
-	if err := r.retry(ctx, func(ctx context.Context) error { return r.writeJournal(ctx, edits...) }); err != nil {
+// change edits the configs of a broker or of clusterDefault, if this run still owns the operation.
+func (r *runner) change(ctx context.Context, broker int32, edits ...edit) error {
+	if len(edits) == 0 {
+		return nil
+	}
+	if err := r.checkOwner(ctx); err != nil {
 		return err
 	}
-	contested := len(r.journal.entries(ownerEntry)) > 1
+	changed, err := r.alterBroker(ctx, broker, edits...)
+	if j := (journal{changed}); broker == clusterDefault && j.has(r.owner()) {
+		r.journal = j
+	}
+	return err
+}
+
+// claim makes this run the owner of the operation. It replaces only the owners that it saw when it planned, and yields
+// to a run that has started since.
+func (r *runner) claim(ctx context.Context, takesOver bool) (err error) {
+	if r.access == writeConfigs {
+		edits := r.journal.replace(ownerEntry, r.owner())
+		err = r.retry(ctx, func(ctx context.Context) error { return r.acquire(ctx, edits) })
+	}
+	r.claimed = !errors.Is(err, errContested)
 	r.onRetry = func(err error) { r.out.notice("retry", "still trying: %v", err) }
-	if takesOver && !contested {
-		if !await.Sleep(ctx, takeoverDelay) {
-			return ctx.Err()
-		}
-		if err := r.retry(ctx, func(ctx context.Context) error { return r.commit(ctx) }); err != nil {
-			return err
-		}
+	if err == nil && takesOver {
+		err = r.pause(ctx, takeoverDelay)
 	}
-	if contested || r.checkConflict() != nil {
-		r.claimed = false
-		return cmp.Or(r.retry(ctx, r.withdraw), errors.New("another run of tidemark cluster started at the same time"))
-	}
-	if r.cancel {
-		return nil
+	if err != nil || r.cancel || r.access < writeConfigs {
+		return err
 	}
 	return r.retry(ctx, func(ctx context.Context) error {
 		command := newEntry(commandEntry, strings.ReplaceAll(r.words(), " ", "/"))
-		return r.commit(ctx, slices.Concat(r.journal.replace(commandEntry, command),
+		return r.change(ctx, clusterDefault, slices.Concat(r.journal.replace(commandEntry, command),
 			r.journal.replace(throttleEntry, newEntry(throttleEntry, r.throttle.String())))...)
 	})
 }
 
-// release ends the operation. It waits for all brokers, so that the next command sees the result through any of them.
-func (r *runner) release(ctx context.Context, brokers []*broker) error {
+// pause waits, and keeps checking the journal meanwhile.
+func (r *runner) pause(ctx context.Context, d time.Duration) error {
+	for ; d > 0 && await.Sleep(ctx, min(d, pollInterval)); d -= pollInterval {
+		if err := r.retry(ctx, r.checkOwner); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// release removes the journal, except for some entries. It waits for all brokers, so that the next command sees the
+// result through any of them.
+func (r *runner) release(ctx context.Context, brokers []*broker, keep []entry) error {
 	if err := r.retry(ctx, r.checkOwner); err != nil {
 		return err
 	}
-	edits := removals(r.journal.entries(commandEntry, throttleEntry, ownerEntry, barrierEntry)...)
-	err := r.retry(ctx, func(ctx context.Context) error { return r.alterBroker(ctx, clusterDefault, edits...) })
+	edits := removals(lists.Without(r.journal.entries(), keep)...)
+	err := r.retry(ctx, func(ctx context.Context) (err error) {
+		r.journal.configs, err = r.alterBroker(ctx, clusterDefault, edits...)
+		return err
+	})
 	if err != nil {
 		return err
 	}
-	r.released = true
 	ctx, cancel := context.WithTimeout(ctx, propagationTimeout)
 	defer cancel()
 	for _, b := range brokers {
 		if b.Alive { // the operation has ended even if a broker does not respond
-			_, _ = r.awaitJournal(ctx, b.ID, func(j journal) bool { return !j.has(r.owner()) })
+			_ = awaitMetadata(ctx, b.ID, propagationTimeout, func() (bool, error) {
+				defaults, err := r.brokerConfigs(ctx, b.ID, clusterDefault)
+				return !journal{defaults}.has(r.owner()), err
+			})
 		}
 	}
 	return nil

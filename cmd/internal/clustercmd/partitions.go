@@ -12,23 +12,36 @@ import (
 	"tidemark/internal/base/lists"
 )
 
+// reassignments holds moves by partition. The controller does not keep the order of a move's original replicas.
+type reassignments map[partitionID]move
+
+func (r reassignments) has(id partitionID) bool { return r[id].To != nil }
+
+func (r reassignments) includes(m move) bool {
+	return slices.Equal(r[idOf(m)].To, m.To) && sameBrokers(r[idOf(m)].From, m.From)
+}
+
 // view is the state of the partitions of some topics.
 type view struct {
 	live       []int32 // sorted broker ids
+	hosts      map[int32]string
 	partitions map[partitionID]kmsg.MetadataResponseTopicPartition
 	topics     []string // those that exist, sorted
 	topicIDs   map[string][16]byte
-	denied     []string                // requested topics that the user may not describe
-	targets    map[partitionID][]int32 // of all reassignments in the cluster
+	denied     []string      // requested topics that the user may not describe
+	running    reassignments // all in the cluster
 }
 
 func (v *view) alive(broker int32) bool { return slices.Contains(v.live, broker) }
 
-func (v *view) running(m move) bool { return slices.Equal(v.targets[idOf(m)], m.To) }
+// completed also checks the ISR, because a move that only adds replicas has its target replicas from the start.
+func (v *view) completed(m move) bool {
+	return v.settledOn(idOf(m), m.To) && len(lists.Without(adding(m), v.partitions[idOf(m)].ISR)) == 0
+}
 
 // settledOn reports whether a partition has these replicas and is not being reassigned.
 func (v *view) settledOn(id partitionID, replicas []int32) bool {
-	return v.targets[id] == nil && slices.Equal(v.partitions[id].Replicas, replicas)
+	return !v.running.has(id) && slices.Equal(v.partitions[id].Replicas, replicas)
 }
 
 // metadataRequest asks for exactly the given topics.
@@ -40,15 +53,16 @@ func metadataRequest(topics []string) *kmsg.MetadataRequest {
 	return request
 }
 
-// metadata returns a view without targets.
+// metadata returns a view without reassignments.
 func (c *client) metadata(ctx context.Context, request *kmsg.MetadataRequest) (*view, error) {
 	response, err := send[*kmsg.MetadataResponse](ctx, c, c.contact, request)
 	if err != nil {
 		return nil, err
 	}
-	v := &view{partitions: map[partitionID]kmsg.MetadataResponseTopicPartition{}, topicIDs: map[string][16]byte{}}
+	v := &view{partitions: map[partitionID]kmsg.MetadataResponseTopicPartition{}, topicIDs: map[string][16]byte{},
+		hosts: map[int32]string{}}
 	for _, b := range response.Brokers {
-		v.live = append(v.live, b.NodeID)
+		v.live, v.hosts[b.NodeID] = append(v.live, b.NodeID), b.Host
 	}
 	for _, t := range response.Topics {
 		switch name := cli.OrNull(t.Topic); t.ErrorCode {
@@ -70,20 +84,22 @@ func (c *client) metadata(ctx context.Context, request *kmsg.MetadataRequest) (*
 	return v, nil
 }
 
-// reassignments returns the target of each running reassignment. It comes from the controller, so it is not stale.
-func (c *client) reassignments(ctx context.Context) (map[partitionID][]int32, error) {
+// reassignments returns those that are running. They come from the controller, so they are not stale.
+func (c *client) reassignments(ctx context.Context) (reassignments, error) {
 	response, err := send[*kmsg.ListPartitionReassignmentsResponse](ctx, c, c.contact,
 		kmsg.NewPtrListPartitionReassignmentsRequest())
 	if err != nil {
 		return nil, err
 	}
-	targets := map[partitionID][]int32{}
+	running := reassignments{}
 	for _, t := range response.Topics {
 		for _, p := range t.Partitions {
-			targets[partitionID{Topic: t.Topic, Partition: p.Partition}] = lists.Without(p.Replicas, p.RemovingReplicas)
+			m := move{Topic: t.Topic, Index: p.Partition, From: lists.Without(p.Replicas, p.AddingReplicas),
+				To: lists.Without(p.Replicas, p.RemovingReplicas)}
+			running[idOf(m)] = m
 		}
 	}
-	return targets, responseError("list the reassignments", response.ErrorCode, response.ErrorMessage)
+	return running, responseError("list the reassignments", response.ErrorCode, response.ErrorMessage)
 }
 
 // reassign starts reassignments, or cancels those whose target is nil. It returns the permanent rejections. A deleted

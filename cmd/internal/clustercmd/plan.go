@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"tidemark/cmd/internal/placement"
 	"tidemark/internal/base/lists"
 	"tidemark/internal/human"
@@ -53,10 +51,18 @@ func (o operation) covers(topic string) bool {
 
 func (o operation) removes(broker int32) bool { return slices.Contains(o.brokers, broker) }
 
+// reserve returns the percentage of a volume that has to stay free for a move to start.
+func (o operation) reserve() int64 {
+	if o.name == rebalance {
+		return placement.RebalanceReserve
+	}
+	return placement.RequiredReserve
+}
+
 // unmet returns the partitions that keep a decommission or a change of the replication factor from being complete.
 func (o operation) unmet(v *view) (ids []partitionID) {
 	for id, p := range v.partitions {
-		settled := len(p.Replicas) == o.factor && v.targets[id] == nil
+		settled := len(p.Replicas) == o.factor && !v.running.has(id)
 		if slices.ContainsFunc(p.Replicas, o.removes) || o.factor > 0 && o.covers(id.Topic) && !settled {
 			ids = append(ids, id)
 		}
@@ -80,14 +86,15 @@ func (o operation) plan(s *snapshot, j journal) (_ *plan, err error) {
 	if err := o.checkVisibility(s); err != nil {
 		return nil, err
 	}
-	p, c, resumes := new(plan), s.cluster(), j.command() == o.words()
-	topics := o.topics
-	if resumes { // topics and brokers may have disappeared since the operation began
-		p.running = filter(j.moves(), s.running)
+	p, c, topics := new(plan), s.cluster(), o.topics
+	if j.command() == o.words() || j.command() == "" {
+		p.running = findUnfinished(s, j).running
 		own := byTopic(idsOf(p.running))
 		for i, partition := range c.Partitions {
 			c.Partitions[i].Resumed = slices.Contains(own[partition.Topic], partition.Index)
 		}
+	}
+	if j.command() == o.words() { // topics and brokers may have disappeared since the operation began
 		topics = filter(topics, func(topic string) bool { return slices.Contains(s.topics, topic) })
 		for _, id := range o.brokers {
 			if b := findBroker(s.brokers, id); b.address == "" {
@@ -143,8 +150,8 @@ func (o operation) countLoads(p *plan, s *snapshot) {
 			if from, to = m.From, m.To; s.alive(to[0]) {
 				leader = to[0]
 			}
-		case s.targets[id] != nil:
-			to = s.targets[id]
+		case s.running.has(id):
+			to = s.running[id].To
 		case o.name == rebalance && o.covers(id.Topic) && leader >= 0 && leader != to[0] && slices.Contains(state.ISR, to[0]):
 			leader, p.elections = to[0], append(p.elections, id)
 		}
@@ -186,10 +193,7 @@ func (o operation) checkVisibility(s *snapshot) error {
 // checkMoves applies the rules that depend on configs, which the planner does not know.
 func checkMoves(moves []move, s *snapshot) error {
 	for _, m := range moves {
-		topic, exists := s.configs[m.Topic]
-		if exists && topic == nil {
-			return responseError("read the configs of topic "+m.Topic, kerr.TopicAuthorizationFailed.Code, nil)
-		}
+		topic := s.configs[m.Topic]
 		for _, id := range adding(m) {
 			enabled := cmp.Or(findBroker(s.brokers, id).configs.value(tieredStorageKey), "true")
 			if topic.value(tieredTopicKey) == "true" && enabled != "true" {

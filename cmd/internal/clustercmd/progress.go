@@ -1,21 +1,16 @@
 package clustercmd
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
-	"tidemark/cmd/internal/placement"
 	"tidemark/internal/human"
 )
 
 // stallTimeout is several quota windows long, because a throttled replica copies in bursts.
 const stallTimeout = time.Minute
-
-// sizeTimeout bounds the requests that only serve the progress display.
-const sizeTimeout = 5 * time.Second
 
 type progress struct {
 	moves int // of the whole plan
@@ -37,29 +32,23 @@ func (p *progress) stalled(now time.Time, queued, active int, lag int64) bool {
 }
 
 // reportProgress shows how much is left, and what the moves are waiting for.
-func (e *execution) reportProgress(ctx context.Context, v *view) {
+func (e *execution) reportProgress(s *snapshot) {
 	p := &e.progress
 	if time.Since(p.measuredAt) < pollInterval {
 		return
 	}
 	p.measuredAt = time.Now()
-	blocked := e.reportBlocked(v)
-	ctx, cancel := context.WithTimeout(ctx, sizeTimeout)
-	defer cancel()
-	sizes, err := e.readLogsOf(ctx, v, e.active)
-	if err != nil {
-		return // the next poll tries again, and skips a broker that has been fenced
-	}
+	blocked := e.reportBlocked(s)
 	var left, totalLag int64
 	for _, m := range e.queue {
 		left += m.Bytes
 	}
-	for _, m := range e.active {
+	for _, m := range e.activeMoves() {
 		id, lag := idOf(m), int64(0)
 		for _, replica := range adding(m) {
-			lag += max(0, sizes.size(id)-findBroker(sizes.brokers, replica).logs[id])
+			lag += s.remaining(id, findBroker(s.brokers, replica))
 		}
-		if v.partitions[id].Leader < 0 {
+		if s.partitions[id].Leader < 0 {
 			lag = m.Bytes
 		}
 		left, totalLag = left+min(lag, m.Bytes), totalLag+lag
@@ -70,7 +59,7 @@ func (e *execution) reportProgress(ctx context.Context, v *view) {
 	} else if p.stalled(time.Now(), len(e.queue), len(e.active), totalLag) {
 		e.out.notice("stall", "the new replicas of %s are %s behind and not catching up; if producers write faster than "+
 			"the throttle allows, %s, and otherwise check the brokers' logs",
-			human.List(sortedNames(idsOf(e.active))), human.FormatBytes(totalLag), e.throttleAdvice())
+			human.List(sortedNames(idsOf(e.activeMoves()))), human.FormatBytes(totalLag), e.throttleAdvice())
 	}
 }
 
@@ -83,10 +72,15 @@ func (e *execution) throttleAdvice() string {
 }
 
 // reportBlocked names the brokers and leaders that moves are waiting for, and reports whether there are any.
-func (e *execution) reportBlocked(v *view) bool {
-	waiting := map[int32]int{}
-	for _, m := range slices.Concat(e.active, e.queue) {
-		for _, id := range missingBrokers(v, m) {
+func (e *execution) reportBlocked(s *snapshot) bool {
+	moves, waiting, silent := append(e.activeMoves(), e.queue...), map[int32]int{}, false
+	for _, m := range moves {
+		for _, id := range filter(s.unmeasured(m), s.alive) {
+			silent = true
+			e.out.notice(destination{broker: id}, "broker %d does not report its log directories; its running moves "+
+				"continue, and no others start", id)
+		}
+		for _, id := range missingBrokers(s.view, m) {
 			waiting[id]++
 		}
 	}
@@ -94,28 +88,18 @@ func (e *execution) reportBlocked(v *view) bool {
 		e.out.notice(id, "waiting for broker %d, which is down and is needed for %s; if it will not return, run the "+
 			"command with --cancel and then start again", id, count(waiting[id], "move"))
 	}
-	offline := filter(idsOf(e.active), func(id partitionID) bool { return v.partitions[id].Leader < 0 })
+	offline := filter(idsOf(moves), func(id partitionID) bool { return s.partitions[id].Leader < 0 })
 	if len(offline) > 0 {
 		e.out.notice("offline", "waiting for a leader of %s", human.List(sortedNames(offline)))
 	}
-	return len(waiting)+len(offline) > 0
+	return silent || len(waiting)+len(offline) > 0
 }
 
-// readLogsOf returns a snapshot with only the log directories of the live leaders and destinations of some moves.
-func (e *execution) readLogsOf(ctx context.Context, v *view, moves []move) (*snapshot, error) {
-	wanted := map[int32][]partitionID{}
-	for _, m := range moves {
-		for _, id := range filter(append(adding(m), v.partitions[idOf(m)].Leader), v.alive) {
-			wanted[id] = append(wanted[id], idOf(m))
-		}
+func (s shortage) String() string {
+	if s.dir == nil {
+		return fmt.Sprintf("its log directory on broker %d has failed", s.broker)
 	}
-	s := &snapshot{view: v}
-	for id, partitions := range wanted {
-		b := &broker{Broker: placement.Broker{ID: id}}
-		if err := e.readLogs(ctx, b, partitions); err != nil {
-			return nil, err
-		}
-		s.brokers = append(s.brokers, b)
-	}
-	return s, nil
+	return fmt.Sprintf("%s on broker %d is running out of space (%s of %s free, and %s left to copy)",
+		s.dir.path, s.broker, human.FormatBytes(s.dir.UsableBytes), human.FormatBytes(s.dir.TotalBytes),
+		human.FormatBytes(s.dir.incoming))
 }

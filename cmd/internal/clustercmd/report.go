@@ -132,7 +132,7 @@ func (r *runner) printPlan(p *plan, s *snapshot, steps []step) {
 		r.out.advise("warning: %s", warning)
 	}
 	switch {
-	case r.apply && unfinished != "":
+	case r.apply && (unfinished != "" || len(p.running) > 0):
 		r.out.text("Resuming, with %s in progress.", count(len(p.running), "move"))
 	case !r.apply && (!p.empty() || r.name == decommission):
 		r.out.text("Nothing was changed. Add --apply to run this plan.")
@@ -205,9 +205,12 @@ func (r *runner) reportFailure(ctx context.Context, err error) {
 	case errors.Is(err, errReplaced), r.released && r.cancel:
 	case r.released:
 		r.out.advise("stopped after %s; run the command again to continue", count(r.result.Moves, "move"))
+	case r.claimed && r.access < writeConfigs:
+		r.out.advise("the moves that have started continue without checks of the free space; run the command again for " +
+			"the others, or stop them with kafka-reassign-partitions --cancel")
 	case r.claimed || unfinished != "":
 		unfinished = cmp.Or(unfinished, r.words())
-		r.out.advise("the operation %q is unfinished, and the moves that it has started continue; %s", unfinished,
-			r.resumeAdvice(unfinished))
+		r.out.advise("the operation %q is unfinished, and the moves that it has started continue, but their free "+
+			"space is checked only while the command runs; %s", unfinished, r.resumeAdvice(unfinished))
 	}
 }

@@ -10,8 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/base/await"
 	"tidemark/internal/base/lists"
@@ -25,22 +23,26 @@ type runner struct {
 	out *output
 
 	id                string
-	journal           journal // as last read
-	commits           int
-	claimed, released bool // see claim and release
+	journal           journal   // as last read
+	acquiring         bool      // the run has added itself as an owner, but has not checked for others yet
+	ownedAt           time.Time // when the journal last showed this run as an owner
+	claimed, released bool      // see claim and finish
+	access            configAccess
+	denied            error // the reason if access is below writeConfigs
 
-	listsFenced bool    // the cluster also lists brokers that are down, as Kafka does since 4.0
-	prepared    []int32 // the brokers that prepareBrokers has reached
+	listsFenced bool                // the cluster also lists brokers that are down, as Kafka does since 4.0
+	shortages   map[partitionID]int // how often each move has lacked space since any move completed
 	cordonedAt  time.Time
 	result      result
 }
 
 func newRunner(o *options, out *output, admin *cli.Admin) *runner {
-	return &runner{options: o, client: &client{admin: admin}, out: out, id: rand.Text()[:10]}
+	return &runner{options: o, client: &client{admin: admin}, out: out, id: rand.Text()[:10], access: writeConfigs,
+		shortages: map[partitionID]int{}}
 }
 
 func (r *runner) run(ctx context.Context) error {
-	if err := r.retry(ctx, r.readJournal); err != nil {
+	if err := r.retry(ctx, r.findAccess); err != nil {
 		return err
 	}
 	if err := r.checkConflict(); err != nil {
@@ -65,8 +67,13 @@ func (r *runner) run(ctx context.Context) error {
 	if r.printPlan(p, s, steps); !r.apply || r.out.failed != nil {
 		return r.out.failed
 	}
-	if !p.empty() || r.name == decommission || len(r.unmet(s.view)) > 0 || !r.journal.empty() {
-		if err := r.applyPlan(ctx, p); err != nil {
+	u := findUnfinished(s, r.journal)
+	resumes := r.access == writeConfigs && r.needsCleanup(u, s.brokers)
+	if !p.empty() || r.name == decommission || len(r.unmet(s.view)) > 0 || resumes {
+		if err := r.checkPermissions(ctx, u, p.Moves); err != nil {
+			return err
+		}
+		if err := r.applyPlan(ctx, p, resumes); err != nil {
 			return err
 		}
 	}
@@ -85,7 +92,7 @@ func (r *runner) makePlan(s *snapshot) (*plan, error) {
 	}
 	p.limits = r.foreignLimits(slices.Concat(p.Moves, p.running), s)
 	p.Warnings = slices.Concat(p.Warnings, r.cordonWarnings(s.brokers), describeLimits(p.limits))
-	return p, r.checkBlockedWrites(p, s)
+	return p, cmp.Or(r.checkAccess(p, s), r.checkBlockedWrites(p, s))
 }
 
 // checkConflict rejects changes while a different operation is unfinished. To cancel one, its name is enough.
@@ -114,35 +121,22 @@ func (r *runner) readSteps(ctx context.Context, brokers []*broker) (steps []step
 	return steps, err
 }
 
-// checkPermissions sends each kind of change in a form that has no effect.
-func (r *runner) checkPermissions(ctx context.Context, moves []move) error {
-	topics := map[string][]edit{}
-	for _, m := range moves {
-		topics[m.Topic] = []edit{unset(leaderSide.listKey())}
+func (r *runner) applyPlan(ctx context.Context, p *plan, resumes bool) (err error) {
+	var u unfinished
+	if resumes {
+		u, err = r.takeOver(ctx)
+	} else {
+		err = r.claim(ctx, false)
 	}
-	return r.retry(ctx, func(ctx context.Context) error {
-		_, err := r.reassign(ctx, nil)
-		if err == nil {
-			err = r.alterConfigs(ctx, r.contact, kmsg.ConfigResourceTypeTopic, topics, true)
-		}
-		if err == nil {
-			err = r.alterConfigs(ctx, r.contact, kmsg.ConfigResourceTypeBroker, map[string][]edit{"": {r.owner().add()}}, true)
-		}
-		return err
-	})
-}
-
-func (r *runner) applyPlan(ctx context.Context, p *plan) error {
-	if err := r.checkPermissions(ctx, slices.Concat(p.Moves, p.running)); err != nil {
+	if err != nil {
 		return err
 	}
-	if err := r.claim(ctx); err != nil {
-		return err
-	}
-	failure := r.converge(ctx, p)
+	e := newExecution(r, p, u)
+	e.outdated = len(p.running)+len(u.running) > 0
+	e, failure := r.converge(ctx, e)
 	emptied := r.brokers
 	if failure != nil {
-		if emptied = nil; ctx.Err() != nil || errors.Is(failure, errReplaced) || len(r.journal.moves()) > 0 {
+		if emptied = nil; ctx.Err() != nil || errors.Is(failure, errReplaced) || !e.done() {
 			return failure
 		}
 	}
@@ -159,65 +153,61 @@ func (r *runner) applyPlan(ctx context.Context, p *plan) error {
 
 // converge runs a plan, and further ones if the cluster has changed meanwhile. A rebalance plans again only if it
 // resumed or skipped moves, so that growing partitions cannot keep it running.
-func (r *runner) converge(ctx context.Context, p *plan) error {
-	if err := r.retry(ctx, r.prepareBrokers); err != nil {
-		return err
-	}
-	for {
-		e := newExecution(r, p)
-		if err := e.run(ctx); err != nil || r.name == rebalance && !e.outdated {
-			return err
-		}
-		if !await.Sleep(ctx, time.Until(r.cordonedAt.Add(cordonDelay))) {
-			return ctx.Err()
-		}
-		s, err := r.readSnapshot(ctx)
+func (r *runner) converge(ctx context.Context, e *execution) (last *execution, _ error) {
+	err := r.retry(ctx, func(ctx context.Context) error {
+		brokers, err := r.readBrokers(ctx)
 		if err != nil {
 			return err
 		}
+		return r.prepareBrokers(ctx, brokers)
+	})
+	if err != nil {
+		return e, err
+	}
+	for {
+		if err := e.run(ctx); err != nil || r.name == rebalance && !e.outdated {
+			return e, err
+		}
+		if err := r.pause(ctx, time.Until(r.cordonedAt.Add(cordonDelay))); err != nil {
+			return e, err
+		}
+		s, err := r.readSnapshot(ctx)
+		if err != nil {
+			return e, err
+		}
 		unmet := r.unmet(s.view)
 		if r.name != rebalance && len(unmet) == 0 {
-			return r.checkVisibility(s)
+			return e, r.checkVisibility(s)
 		}
-		if p, err = r.makePlan(s); err != nil {
-			return err
+		p, err := r.makePlan(s)
+		if err != nil {
+			return e, err
 		}
+		e = newExecution(r, p, unfinished{})
 		if len(p.Moves) > 0 {
 			r.printAddition(p)
 		} else if err := r.awaitOthers(ctx, unmet); err != nil {
-			return err
+			return e, err
 		}
 	}
 }
 
 // awaitOthers waits until some partitions are no longer being reassigned.
 func (r *runner) awaitOthers(ctx context.Context, ids []partitionID) error {
-	for len(ids) > 0 && await.Sleep(ctx, pollInterval) {
+	for len(ids) > 0 {
 		r.out.notice("others", "waiting for reassignments that someone else started: %s", human.List(sortedNames(ids)))
 		err := r.retry(ctx, func(ctx context.Context) error {
-			v, err := r.observe(ctx, metadataRequest(nil), false)
+			v, err := r.observe(ctx, metadataRequest(nil))
 			if err == nil {
-				ids = filter(ids, func(id partitionID) bool { return v.targets[id] != nil })
+				ids = filter(ids, v.running.has)
 			}
 			return err
 		})
-		if err != nil {
-			return err
+		if err != nil || !await.Sleep(ctx, pollInterval) { // the last interval lets the contact apply the change
+			return cmp.Or(err, ctx.Err())
 		}
 	}
-	return ctx.Err()
-}
-
-// finish ends an operation that has no moves left.
-func (r *runner) finish(ctx context.Context, emptied []int32) (brokers []*broker, err error) {
-	err = r.retry(ctx, func(ctx context.Context) (err error) {
-		brokers, err = r.restoreBrokers(ctx, emptied)
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	return brokers, r.release(ctx, brokers)
+	return nil
 }
 
 // leftoverError describes what finish could not undo.

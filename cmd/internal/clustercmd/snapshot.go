@@ -31,8 +31,11 @@ type broker struct {
 	features map[string]int16 // finalized levels
 	// ignoresDefaultRate is set before Kafka 3.9, where only a broker's own throttle rate has an effect (KAFKA-10190).
 	ignoresDefaultRate bool
-	logs               map[partitionID]int64 // sizes
-	allLogsKnown       bool
+
+	dirs         []*logDir
+	logs         map[partitionID]replicaLog
+	allLogsKnown bool  // no directory has failed
+	unplaced     int64 // bytes of new replicas whose directory is not known yet
 }
 
 // findBroker returns a broker that is down and has no address if the id is not listed.
@@ -43,8 +46,16 @@ func findBroker(brokers []*broker, id int32) *broker {
 	return &broker{Broker: placement.Broker{ID: id}}
 }
 
-// readBrokers returns the brokers without their logs, sorted by id. Once the run owns the journal, the configs are as
-// recent as its latest commit.
+// listBrokers is readBrokers with retries.
+func (r *runner) listBrokers(ctx context.Context) (brokers []*broker, _ error) {
+	err := r.retry(ctx, func(ctx context.Context) (err error) {
+		brokers, err = r.readBrokers(ctx)
+		return err
+	})
+	return brokers, err
+}
+
+// readBrokers returns the brokers without their logs, sorted by id.
 func (r *runner) readBrokers(ctx context.Context) (brokers []*broker, _ error) {
 	request := kmsg.NewPtrDescribeClusterRequest()
 	request.IncludeFencedBrokers = true
@@ -72,17 +83,13 @@ func (r *runner) unregistered(b *broker) bool { return r.listsFenced && b.addres
 // kafka39Fetch is the version of Fetch that Kafka 3.9 introduced.
 const kafka39Fetch = 17
 
-func (r *runner) readBroker(ctx context.Context, b *broker) error {
-	if r.claimed {
-		if _, err := r.awaitCommit(ctx, b.ID); err != nil {
+func (r *runner) readBroker(ctx context.Context, b *broker) (err error) {
+	if r.access >= readConfigs {
+		b.configs, err = r.brokerConfigs(ctx, b.ID, b.ID,
+			leaderSide.rateKey(), followerSide.rateKey(), cordonKey, tieredStorageKey, config.MembershipKey)
+		if err != nil {
 			return err
 		}
-	}
-	name := strconv.Itoa(int(b.ID))
-	all, err := r.describeConfigs(ctx, b.ID, kmsg.ConfigResourceTypeBroker, []string{name},
-		leaderSide.rateKey(), followerSide.rateKey(), cordonKey, tieredStorageKey, config.MembershipKey)
-	if err != nil {
-		return err
 	}
 	request := kmsg.NewPtrApiVersionsRequest()
 	request.ClientSoftwareName, request.ClientSoftwareVersion = "tidemark", cli.Version
@@ -90,75 +97,36 @@ func (r *runner) readBroker(ctx context.Context, b *broker) error {
 	if err != nil {
 		return err
 	}
-	b.configs, b.features = all[name], map[string]int16{}
+	b.features = map[string]int16{}
 	for _, f := range versions.FinalizedFeatures {
 		b.features[f.Name] = f.MaxVersionLevel
 	}
 	b.ignoresDefaultRate = slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
 		return k.ApiKey == kmsg.Fetch.Int16() && k.MaxVersion < kafka39Fetch
 	})
-	return responseError("read the features of broker "+name, versions.ErrorCode, nil)
+	return responseError("read the features of broker "+brokerResource(b.ID), versions.ErrorCode, nil)
 }
 
-// readLogs fills in a broker's free space, its cordon, and the sizes of some partitions, or of all if ids is empty.
-func (c *client) readLogs(ctx context.Context, b *broker, ids []partitionID) error {
-	request := kmsg.NewPtrDescribeLogDirsRequest()
-	for topic, indexes := range byTopic(ids) {
-		request.Topics = append(request.Topics, kmsg.DescribeLogDirsRequestTopic{Topic: topic, Partitions: indexes})
-	}
-	response, err := send[*kmsg.DescribeLogDirsResponse](ctx, c, b.ID, request)
-	if err != nil {
-		return err
-	}
-	b.setLogDirs(response.Dirs)
-	return responseError("describe the log directories", response.ErrorCode, nil)
-}
-
-func (b *broker) setLogDirs(dirs []kmsg.DescribeLogDirsResponseDir) {
-	b.logs, b.allLogsKnown, b.Cordoned = map[partitionID]int64{}, true, true
-	for _, d := range dirs {
-		if d.ErrorCode != 0 {
-			b.allLogsKnown = false
-		} else if !d.IsCordoned {
-			b.Cordoned = false
-			b.UsableBytes += max(d.UsableBytes, 0)
-			b.TotalBytes += max(d.TotalBytes, 0)
-		}
-		for _, t := range d.Topics {
-			for _, p := range t.Partitions {
-				if !p.IsFuture {
-					b.logs[partitionID{Topic: t.Topic, Partition: p.Partition}] = p.Size
-				}
-			}
-		}
-	}
-	// A broker with this membership reports its cordon only to the controller.
-	lifted := b.configs.setOn(b.ID, cordonKey) && b.configs.value(cordonKey) == ""
-	b.Cordoned = b.Cordoned || b.configs.value(config.MembershipKey) == config.Chosen && !lifted
-}
-
-// snapshot is everything that a plan is based on.
+// snapshot is everything that a plan or a poll is based on. In a poll, it has only the brokers that responded.
 type snapshot struct {
 	*view
 	brokers []*broker
 	configs map[string]configs // by topic
 	hidden  []string           // topics that have a log or were named, and that the user may not describe
 	// restricted is set if the user lacks permission to describe arbitrary topics.
-	restricted bool
+	restricted   bool
+	earlierSizes map[partitionID]int64 // for partitions that no broker has reported
 }
 
-// observe returns a view and reloads the journal. The partitions can be older than the targets, unless fresh is set,
-// which costs a commit.
-func (r *runner) observe(ctx context.Context, request *kmsg.MetadataRequest, fresh bool, edits ...edit) (*view, error) {
-	targets, err := r.reassignments(ctx)
+// observe returns a view and reloads the journal. The partitions can be older than the reassignments.
+func (r *runner) observe(ctx context.Context, request *kmsg.MetadataRequest) (*view, error) {
+	running, err := r.reassignments(ctx)
 	switch {
 	case err != nil:
-	case fresh:
-		err = r.commit(ctx, edits...)
 	case r.claimed:
 		err = r.checkOwner(ctx)
 	default:
-		err = r.readJournal(ctx)
+		r.journal, err = r.readJournal(ctx)
 	}
 	if err != nil {
 		return nil, err
@@ -167,24 +135,32 @@ func (r *runner) observe(ctx context.Context, request *kmsg.MetadataRequest, fre
 	if err != nil {
 		return nil, err
 	}
-	if v.targets = targets; len(v.denied) > 0 {
+	if v.running = running; len(v.denied) > 0 {
 		return nil, responseError("describe topic "+v.denied[0], kerr.TopicAuthorizationFailed.Code, nil)
 	}
 	return v, nil
 }
 
-func (r *runner) readJournal(ctx context.Context) error {
-	defaults, err := r.defaultsAt(ctx, r.contact)
-	if err == nil {
-		r.journal = journal{defaults}
+func (r *runner) readJournal(ctx context.Context) (j journal, err error) {
+	if r.access >= readConfigs {
+		j.configs, err = r.brokerConfigs(ctx, r.contact, clusterDefault)
 	}
-	return err
+	return j, err
+}
+
+// readTopics returns a snapshot of all topics, without brokers.
+func (r *runner) readTopics(ctx context.Context) (s *snapshot, err error) {
+	s = new(snapshot)
+	if s.view, err = r.observe(ctx, new(kmsg.MetadataRequest)); err == nil {
+		s.configs, err = r.topicConfigs(ctx, s.topics, minISRKey, tieredTopicKey,
+			leaderSide.listKey(), followerSide.listKey())
+	}
+	return s, err
 }
 
 func (r *runner) readSnapshot(ctx context.Context) (s *snapshot, _ error) {
 	err := r.retry(ctx, func(ctx context.Context) (err error) {
-		s = new(snapshot)
-		if s.view, err = r.observe(ctx, new(kmsg.MetadataRequest), r.claimed); err != nil {
+		if s, err = r.readTopics(ctx); err != nil {
 			return err
 		}
 		if s.brokers, err = r.readBrokers(ctx); err != nil {
@@ -195,11 +171,7 @@ func (r *runner) readSnapshot(ctx context.Context) (s *snapshot, _ error) {
 				return err
 			}
 		}
-		s.configs, err = r.topicConfigs(ctx, s.topics, minISRKey, tieredTopicKey,
-			leaderSide.listKey(), followerSide.listKey())
-		if err != nil {
-			return err
-		}
+		s.countRunning()
 		return r.findHidden(ctx, s)
 	})
 	return s, err
@@ -227,15 +199,35 @@ func (r *runner) findHidden(ctx context.Context, s *snapshot) error {
 	return err
 }
 
-// size returns the size of a partition's largest replica.
-func (s *snapshot) size(id partitionID) (size int64) {
-	for _, replica := range s.partitions[id].Replicas {
-		size = max(size, findBroker(s.brokers, replica).logs[id])
+// size returns the local size of a partition's largest replica, apart from those that are being added.
+func (s *snapshot) size(id partitionID) int64 {
+	replicas := s.partitions[id].Replicas
+	if s.running.has(id) {
+		replicas = s.running[id].From
+	}
+	size := int64(-1)
+	for _, replica := range replicas {
+		if log, found := findBroker(s.brokers, replica).logs[id]; found {
+			size = max(size, log.size)
+		}
+	}
+	if size < 0 {
+		return s.earlierSizes[id]
 	}
 	return size
 }
 
-// minISR returns 0 if the topic's configs are unknown, in which case checkMoves rejects its moves.
+// unmeasured returns those of a move's destinations and leader that have not reported their log directories. A missing
+// leader has the id -1.
+func (s *snapshot) unmeasured(m move) []int32 {
+	needed := adding(m)
+	if p, known := s.partitions[idOf(m)]; known && len(needed) > 0 {
+		needed = append(needed, p.Leader)
+	}
+	return filter(needed, func(id int32) bool { return !findBroker(s.brokers, id).Alive })
+}
+
+// minISR returns 0 if the topic's configs are unknown.
 func (s *snapshot) minISR(topic string) int {
 	n, _ := strconv.Atoi(s.configs[topic].value(minISRKey))
 	return n
@@ -244,12 +236,13 @@ func (s *snapshot) minISR(topic string) int {
 // cluster returns the planner's input.
 func (s *snapshot) cluster() (c placement.Cluster) {
 	for _, b := range s.brokers {
+		b.Volumes = b.volumes()
 		c.Brokers = append(c.Brokers, b.Broker)
 	}
 	for id, p := range s.partitions {
-		target, pinned := s.targets[id]
+		m, pinned := s.running[id]
 		if pinned {
-			p.Replicas = target
+			p.Replicas = m.To
 		}
 		c.Partitions = append(c.Partitions, placement.Partition{Topic: id.Topic, Index: id.Partition, Replicas: p.Replicas,
 			Leader: p.Leader, ISR: p.ISR, Size: s.size(id), MinISR: s.minISR(id.Topic), Pinned: pinned})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -71,62 +72,92 @@ func (s side) brokers(m move) []int32 {
 	return brokers
 }
 
-// elements returns what a move adds to the list of throttled replicas. Brokers parse an element as two numbers, but
-// edit the list as text, so the leading zero keeps ours apart from someone else's element for the same replica.
+// mark precedes the rates that the command sets, and its elements in the lists of throttled replicas. Brokers parse
+// them as numbers but store them as text, so a leading zero tells them from other people's.
+const mark = "0"
+
+func hasMark(number string) bool { return len(number) > len(mark) && strings.HasPrefix(number, mark) }
+
+// marksIn returns the command's elements in a list.
+func marksIn(list string) []string {
+	return filter(splitList(list), func(element string) bool {
+		partition, _, _ := strings.Cut(element, ":")
+		return hasMark(partition)
+	})
+}
+
+// marked returns the brokers that the command has listed for each partition of some topics.
+func (s side) marked(topics map[string]configs) map[partitionID][]int32 {
+	brokers := map[partitionID][]int32{}
+	for topic, c := range topics {
+		for _, element := range marksIn(c.value(s.listKey())) {
+			partition, broker, _ := strings.Cut(element, ":")
+			id := partitionID{Topic: topic, Partition: parseID(partition)}
+			brokers[id] = append(brokers[id], parseID(broker))
+		}
+	}
+	return brokers
+}
+
+// elements returns what a move adds to the list of throttled replicas.
 func (s side) elements(m move) (elements []string) {
 	for _, id := range s.brokers(m) {
-		elements = append(elements, fmt.Sprintf("0%d:%d", m.Index, id))
+		elements = append(elements, fmt.Sprintf("%s%d:%d", mark, m.Index, id))
 	}
 	return elements
 }
 
 func splitList(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
 
-// listEdits appends elements to a list or subtracts them from it. It avoids overwriting the list, which would lose a
-// concurrent change.
-func listEdits(key, list string, op kmsg.IncrementalAlterConfigOp, elements []string) []edit {
+// listEdits returns the edits after which a list has exactly the wanted marks. They avoid overwriting the list, which
+// would lose a concurrent change.
+func listEdits(key, list string, wanted []string) (subtract, add []edit) {
 	current := splitList(list)
-	others := lists.Without(current, elements)
-	subtracts := op == kmsg.IncrementalAlterConfigOpSubtract
-	switch {
-	case len(elements) == 0, slices.Contains(current, "*"), subtracts && len(others) == len(current):
-		return nil
-	case subtracts && len(others) == 0:
-		return []edit{unset(key)}
+	if stale := lists.Without(marksIn(list), wanted); len(stale) > 0 {
+		subtract = []edit{{Name: key, Op: kmsg.IncrementalAlterConfigOpSubtract, Value: new(strings.Join(stale, ","))}}
+		if len(stale) == len(current) {
+			subtract = []edit{unset(key)}
+		}
 	}
-	return []edit{{Name: key, Op: op, Value: new(strings.Join(elements, ","))}}
+	if missing := lists.Without(wanted, current); len(missing) > 0 && !slices.Contains(current, "*") {
+		add = []edit{{Name: key, Op: kmsg.IncrementalAlterConfigOpAppend, Value: new(strings.Join(missing, ","))}}
+	}
+	return subtract, add
 }
 
-// editLists adds moves to the throttled replicas of their topics, or removes them. It must follow a commit.
-func (r *runner) editLists(ctx context.Context, op kmsg.IncrementalAlterConfigOp, moves []move) error {
-	topics, err := r.topicConfigs(ctx, topicsOf(moves), leaderSide.listKey(), followerSide.listKey())
+// setMarks throttles exactly the given moves in some topics, and returns the topics that lacked a mark. A throttle must
+// not outlast its move, because the traffic of an in-sync replica would count against the rate of the others.
+func (r *runner) setMarks(ctx context.Context, names []string, moves []move) (added []string, _ error) {
+	topics, err := r.topicConfigs(ctx, names, leaderSide.listKey(), followerSide.listKey())
 	if err != nil {
-		return err
+		return nil, err
 	}
-	edits, moved := map[string][]edit{}, groupByTopic(moves)
+	subtractions, appends, moved := map[string][]edit{}, map[string][]edit{}, groupByTopic(moves)
 	for topic, current := range topics {
 		if current == nil {
-			return responseError("read the configs of topic "+topic, kerr.TopicAuthorizationFailed.Code, nil)
+			return nil, responseError("read the configs of topic "+topic, kerr.TopicAuthorizationFailed.Code, nil)
 		}
 		for _, s := range sides {
-			var elements []string
+			var wanted []string
 			for _, m := range moved[topic] {
-				elements = append(elements, s.elements(m)...)
+				wanted = append(wanted, s.elements(m)...)
 			}
-			edits[topic] = append(edits[topic], listEdits(s.listKey(), current.value(s.listKey()), op, elements)...)
+			subtract, add := listEdits(s.listKey(), current.value(s.listKey()), wanted)
+			subtractions[topic], appends[topic] = append(subtractions[topic], subtract...), append(appends[topic], add...)
 		}
 	}
-	if err := r.checkOwner(ctx); err != nil {
-		return err
+	for _, edits := range []map[string][]edit{subtractions, appends} { // a request can name each key only once
+		if maps.DeleteFunc(edits, func(_ string, list []edit) bool { return list == nil }); len(edits) == 0 {
+			continue
+		}
+		if err := r.checkOwner(ctx); err != nil {
+			return nil, err
+		}
+		if err := r.alterConfigs(ctx, r.contact, kmsg.ConfigResourceTypeTopic, edits, false); err != nil {
+			return nil, err
+		}
 	}
-	return r.alterConfigs(ctx, r.contact, kmsg.ConfigResourceTypeTopic, edits, false)
-}
-
-func (r *runner) throttleMoves(ctx context.Context, moves []move) error {
-	if r.throttle == unlimited {
-		return r.editLists(ctx, kmsg.IncrementalAlterConfigOpSubtract, moves)
-	}
-	return r.editLists(ctx, kmsg.IncrementalAlterConfigOpAppend, moves)
+	return slices.Sorted(maps.Keys(appends)), nil
 }
 
 // withDefault returns the live brokers, preceded by one that stands for the cluster-wide defaults.
@@ -136,9 +167,10 @@ func (j journal) withDefault(brokers []*broker) []*broker {
 	return append([]*broker{defaults}, filter(brokers, func(b *broker) bool { return b.Alive })...)
 }
 
-// ownsRate reports whether a broker's rate has a value that the operation has set.
+// ownsRate reports whether the command has set a broker's rate. The rates of version 0.4.0 have no mark.
 func (j journal) ownsRate(b *broker, s side) bool {
-	return b.configs.setOn(b.ID, s.rateKey()) && j.has(newEntry(rateEntry, b.ID, s, b.configs.value(s.rateKey())))
+	value := b.configs.value(s.rateKey())
+	return b.configs.setOn(b.ID, s.rateKey()) && (hasMark(value) || j.has(newEntry(rateEntry, b.ID, s, value)))
 }
 
 func (j journal) foreignRate(b *broker, s side) bool {
@@ -147,19 +179,20 @@ func (j journal) foreignRate(b *broker, s side) bool {
 
 // setRates sets the rates as cluster defaults. Unlike a broker's own configs, those can be removed while it is down,
 // and kafka-reassign-partitions neither overwrites nor deletes them.
-func (r *runner) setRates(ctx context.Context, brokers []*broker) error {
-	value := r.throttle.String()
+func (r *runner) setRates(ctx context.Context, brokers []*broker, throttle rate) error {
+	value := throttle.String()
 	for _, b := range r.journal.withDefault(brokers) {
-		var entries, edits []edit
+		var entries []entry
+		var edits []edit
 		for _, s := range sides {
-			owned := r.journal.ownsRate(b, s)
+			owned, current := r.journal.ownsRate(b, s), strings.TrimPrefix(b.configs.value(s.rateKey()), mark)
 			switch {
-			case r.throttle == unlimited && owned:
+			case throttle == unlimited && owned:
 				edits = append(edits, unset(s.rateKey()))
-			case r.throttle == unlimited, r.journal.foreignRate(b, s), owned && b.configs.value(s.rateKey()) == value:
+			case throttle == unlimited, r.journal.foreignRate(b, s), owned && current == value:
 			case owned || b.ID == clusterDefault || b.ignoresDefaultRate:
-				entries = append(entries, newEntry(rateEntry, b.ID, s, value).add())
-				edits = append(edits, set(s.rateKey(), value))
+				entries = append(entries, newEntry(rateEntry, b.ID, s, value))
+				edits = append(edits, set(s.rateKey(), mark+value))
 			}
 		}
 		if err := r.changeBroker(ctx, b.ID, entries, edits); err != nil {

@@ -16,12 +16,13 @@ type Cluster struct {
 
 // Broker describes a broker. Only one that is alive and not cordoned receives replicas.
 type Broker struct {
-	ID          int32
-	Rack        string // empty if it has none
-	Alive       bool
-	Cordoned    bool
-	UsableBytes int64
-	TotalBytes  int64 // not positive if the free space is unknown
+	ID       int32
+	Rack     string // empty if it has none
+	Alive    bool
+	Cordoned bool
+	// Volumes are those that can receive replicas, with the space that remains after the reassignments in progress.
+	// Without any, the free space is unknown.
+	Volumes []Volume
 }
 
 // Partition describes a partition.
@@ -37,7 +38,7 @@ type Partition struct {
 	Resumed  bool // the partition is pinned by the caller's own move, which needs no warning
 }
 
-// Plan is a set of moves. They fit on the disks in any order, and also all at once.
+// Plan is a set of moves. They fit on the volumes all at once.
 type Plan struct {
 	Moves    []Move       // sorted by topic and index
 	Brokers  []BrokerLoad // sorted by id
@@ -69,7 +70,7 @@ type Load struct {
 // Rebalance balances the cluster by moving partitions of the given topics, or of all topics if there are none. It
 // warns about the partitions that it cannot move.
 func Rebalance(c Cluster, topics []string) (Plan, error) {
-	s := newState(c, rebalanceReserve)
+	s := newState(c, RebalanceReserve)
 	selected, err := s.selectTopics(topics)
 	if err != nil {
 		return Plan{}, err
@@ -87,7 +88,7 @@ func Rebalance(c Cluster, topics []string) (Plan, error) {
 
 // Decommission moves all replicas off the given brokers, and no others.
 func Decommission(c Cluster, brokers []int32) (Plan, error) {
-	s := newState(c, requiredReserve)
+	s := newState(c, RequiredReserve)
 	for _, id := range brokers {
 		if s.byID[id] == nil {
 			return Plan{}, fmt.Errorf("broker %d is not in the cluster, which has %s", id, brokerNames(s.brokers))
@@ -106,7 +107,7 @@ func SetReplicationFactor(c Cluster, topics []string, factor int) (Plan, error) 
 	if factor < 1 {
 		return Plan{}, fmt.Errorf("the replication factor must be at least 1, not %d", factor)
 	}
-	s := newState(c, requiredReserve)
+	s := newState(c, RequiredReserve)
 	selected, err := s.selectTopics(topics)
 	if err != nil {
 		return Plan{}, err
@@ -120,7 +121,7 @@ func SetReplicationFactor(c Cluster, topics []string, factor int) (Plan, error) 
 
 // Reassign moves all partitions that are not pinned to the given brokers, and balances them there.
 func Reassign(c Cluster, brokers []int32) (Plan, error) {
-	s := newState(c, requiredReserve)
+	s := newState(c, RequiredReserve)
 	for _, b := range s.brokers {
 		b.leaving = !slices.Contains(brokers, b.ID)
 	}

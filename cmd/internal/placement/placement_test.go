@@ -16,7 +16,7 @@ const gib = 1 << 30
 func parse(racks, replicas string) (c Cluster) {
 	for i, rack := range racks {
 		c.Brokers = append(c.Brokers, Broker{ID: int32(i + 1), Rack: strings.Trim(string(rack), "-"), Alive: true,
-			UsableBytes: 1 << 60, TotalBytes: 1 << 60})
+			Volumes: []Volume{{1 << 60, 1 << 60}}})
 	}
 	for i, word := range strings.Fields(replicas) {
 		var ids []int32
@@ -58,6 +58,9 @@ func (r request) must(t testing.TB, c Cluster) Plan {
 // apply returns the cluster after some moves.
 func apply(c Cluster, moves []Move) Cluster {
 	c = Cluster{slices.Clone(c.Brokers), slices.Clone(c.Partitions)}
+	for i, b := range c.Brokers {
+		c.Brokers[i].Volumes = slices.Clone(b.Volumes)
+	}
 	for _, m := range moves {
 		p := find(c, m)
 		p.Replicas, p.ISR = m.To, lists.Without(m.To, lists.Without(m.From, p.ISR))
@@ -66,10 +69,10 @@ func apply(c Cluster, moves []Move) Cluster {
 		}
 		for i, b := range c.Brokers {
 			if slices.Contains(m.From, b.ID) {
-				c.Brokers[i].UsableBytes += p.Size
+				c.Brokers[i].Volumes[0].UsableBytes += p.Size
 			}
 			if slices.Contains(m.To, b.ID) {
-				c.Brokers[i].UsableBytes -= p.Size
+				c.Brokers[i].Volumes[0].UsableBytes -= p.Size
 			}
 		}
 	}
@@ -85,12 +88,12 @@ func TestRules(t *testing.T) {
 	// These change broker 3 or the first partition.
 	dead := func(c Cluster) { c.Brokers[2].Alive = false }
 	cordoned := func(c Cluster) { c.Brokers[2].Cordoned = true }
-	nearlyFull := func(c Cluster) { c.Brokers[2].UsableBytes, c.Brokers[2].TotalBytes = 6*gib, 100*gib }
-	unknownSpace := func(c Cluster) { c.Brokers[2].TotalBytes = -1 }
+	nearlyFull := func(c Cluster) { c.Brokers[2].Volumes[0] = Volume{6 * gib, 100 * gib} }
+	unknownSpace := func(c Cluster) { c.Brokers[2].Volumes[0].TotalBytes = -1 }
 	offline := func(c Cluster) { c.Partitions[0].Leader = -1 }
 	pinned := func(c Cluster) { c.Partitions[0].Pinned = true }
 	lagging := func(c Cluster) { c.Partitions[0].Leader, c.Partitions[0].ISR = 2, []int32{2, 4} }
-	receiving := func(c Cluster) { nearlyFull(c); pinned(c); lagging(c) }
+	twoVolumes := func(c Cluster) { c.Brokers[2].Volumes = slices.Repeat([]Volume{{6*gib + gib*3/4, 100 * gib}}, 2) }
 	minISR := func(c Cluster) { c.Partitions[0].MinISR = 2 }
 	for _, tt := range []struct {
 		name, racks, before string
@@ -116,7 +119,8 @@ func TestRules(t *testing.T) {
 		{"too few", "---", "12", cordoned, decommission(2), "", "only 1 would be available: add a broker, uncordon broker 3"},
 		{"just fits", "---", "12", nearlyFull, decommission(2), "13", ""},
 		{"no space in the rack", "abba", "12 12", nearlyFull, decommission(2), "", "not enough disk space"},
-		{"space for pinned", "---", "23 12", receiving, decommission(1), "", "not enough disk space"},
+		{"one on each volume", "---", "12 12", twoVolumes, decommission(2), "13 13", ""},
+		{"fits only in the sum", "---", "12 12 12", twoVolumes, decommission(2), "", "not enough disk space"},
 		{"unknown space", "---", "12", unknownSpace, decommission(2), "13", "broker 3 is unknown"},
 		{"offline", "--", "1", offline, decommission(1), "", "no leader"},
 		{"lost", "--", "1", offline, setFactor(2), "", "empty replacement broker"},
@@ -160,7 +164,7 @@ func TestBytesAreBalanced(t *testing.T) {
 
 func TestRelievingFullBrokersNeedsNoWarning(t *testing.T) {
 	c := parse("--", "1 1 1 2")
-	c.Brokers[0].UsableBytes = 0
+	c.Brokers[0].Volumes[0].UsableBytes = 0
 	for i, size := range []int64{100, 100, 100, 115} {
 		c.Partitions[i].Size = size * gib
 	}

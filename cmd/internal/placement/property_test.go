@@ -50,7 +50,7 @@ func troubledCluster(r *rand.Rand) Cluster {
 		b := &c.Brokers[i]
 		b.Rack, b.Alive, b.Cordoned = []string{"a", "b", "c", ""}[r.IntN(racks)], r.IntN(15) > 0, r.IntN(15) == 0
 		if r.IntN(10) == 0 {
-			b.UsableBytes, b.TotalBytes = r.Int64N(50*gib), 100*gib
+			b.Volumes[0].UsableBytes, b.Volumes[0].TotalBytes = r.Int64N(50*gib), 100*gib
 		}
 	}
 	for i := range c.Partitions {
@@ -99,7 +99,8 @@ func checkPlan(t *testing.T, r *rand.Rand, c Cluster, request request, plan Plan
 		}
 		for _, id := range lists.Without(m.To, m.From) {
 			received[id], total = received[id]+p.Size, total+p.Size
-			if b := c.Brokers[id-1]; !b.Alive || b.Cordoned || b.UsableBytes-received[id] < b.TotalBytes/20 {
+			if b := c.Brokers[id-1]; !b.Alive || b.Cordoned ||
+				b.Volumes[0].UsableBytes-received[id] < b.Volumes[0].TotalBytes/20 {
 				t.Fatalf("move %v to %+v", m, b)
 			}
 		}
@@ -123,7 +124,8 @@ func checkPlan(t *testing.T, r *rand.Rand, c Cluster, request request, plan Plan
 	if again := request.must(t, result); again.Moves != nil {
 		t.Fatalf("a second plan moves %v", again.Moves)
 	}
-	if plan.Bytes > 0 && !slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.TotalBytes <= 100*gib }) {
+	if plan.Bytes > 0 &&
+		!slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Volumes[0].TotalBytes <= 100*gib }) {
 		drifted := apply(result, nil)
 		for i, p := range drifted.Partitions {
 			drifted.Partitions[i].Size += p.Size/1000*(r.Int64N(41)-20) + r.Int64N(1000)
@@ -185,7 +187,8 @@ func TestOnlyRequiredReplicasMove(t *testing.T) {
 	eachSeed(t, func(t *testing.T, r *rand.Rand) {
 		c, factor, leaving := troubledCluster(r), 1+r.IntN(4), []int32{1, 2}[:1+r.IntN(2)]
 		c.Partitions = filter(c.Partitions, func(p Partition) bool { return !p.Pinned && p.Leader >= 0 })
-		roomy := filter(c.Brokers, func(b Broker) bool { return b.Alive && !b.Cordoned && b.TotalBytes > 100*gib })
+		roomy := filter(c.Brokers,
+			func(b Broker) bool { return b.Alive && !b.Cordoned && b.Volumes[0].TotalBytes > 100*gib })
 		feasible := len(roomy) == len(c.Brokers) && len(roomy) >= 6
 		if plan, err := Decommission(c, leaving); err == nil {
 			for i, p := range checkPlan(t, r, c, decommission(leaving...), plan).Partitions {

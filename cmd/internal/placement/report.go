@@ -41,7 +41,7 @@ func (s *state) plan(partitions []*partition) Plan {
 	s.warnAboutBrokers("low disk space on %s limits the balance: rebalance again when there is more",
 		func(b *broker) bool { return s.full[b.index] })
 	s.warnAboutBrokers("the free space of %s is unknown, so check that the new replicas fit",
-		func(b *broker) bool { return b.TotalBytes <= 0 && b.room < unlimited })
+		func(b *broker) bool { return b.space.unknown && b.space.received > 0 })
 	plan.Warnings = s.warnings
 	return plan
 }

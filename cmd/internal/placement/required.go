@@ -85,9 +85,9 @@ func (s *state) destination(p *partition, factor int) (*broker, error) {
 	})
 	if !p.fitsOn(best) {
 		full := filter(candidates, func(b *broker) bool { return p.inRack(b, nil) == p.inRack(best, nil) })
-		return nil, fmt.Errorf("not enough disk space for %s (%s) on %s, counting the other moves and a reserve of "+
-			"%d%%: free some space, add a broker, or use kafka-reassign-partitions, which keeps no reserve", p,
-			human.FormatBytes(p.Size), brokerNames(full), requiredReserve)
+		return nil, fmt.Errorf("not enough disk space for %s (%s) in any log directory of %s, counting the other moves "+
+			"and a reserve of %d%%: free some space, add a broker, or use kafka-reassign-partitions, which keeps no reserve", p,
+			human.FormatBytes(p.Size), brokerNames(full), RequiredReserve)
 	}
 	return best, nil
 }

@@ -4,19 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 )
-
-// The percentage of a broker's disk space that a plan leaves free. Moves that a request requires may use more space
-// than moves that only improve the balance.
-const (
-	rebalanceReserve = 10
-	requiredReserve  = 5
-)
-
-// unlimited is the initial room of a broker whose free space is unknown.
-const unlimited = math.MaxInt64
 
 // state is the cluster as it will be after the moves that are planned so far.
 type state struct {
@@ -36,7 +25,7 @@ type broker struct {
 	before  Load
 	index   int // in state.brokers
 	rack    int
-	room    int64 // bytes that it can still receive
+	space   space
 	leaving bool
 }
 
@@ -68,11 +57,8 @@ func newState(c Cluster, reserve int64) *state {
 	}
 	s.brokers = slices.SortedFunc(maps.Values(s.byID), func(a, b *broker) int { return cmp.Compare(a.ID, b.ID) })
 	for i, b := range s.brokers {
-		b.index, b.room = i, unlimited
+		b.index, b.space = i, newSpace(b.Volumes, reserve)
 		b.rack = slices.IndexFunc(s.brokers, func(other *broker) bool { return other.Rack == b.Rack })
-		if b.TotalBytes > 0 {
-			b.room = b.UsableBytes - b.TotalBytes/100*reserve
-		}
 	}
 	slices.SortFunc(s.partitions, func(p, q *partition) int {
 		return cmp.Or(cmp.Compare(p.Topic, q.Topic), cmp.Compare(p.Index, q.Index))
@@ -84,9 +70,6 @@ func newState(c Cluster, reserve int64) *state {
 		p.topic, p.brokers = s.topics[p.Topic], make([]*broker, 0, len(p.Replicas))
 		for _, id := range p.Replicas {
 			p.add(s.byID[id])
-			if p.Pinned && !slices.Contains(p.ISR, id) {
-				s.byID[id].room -= p.Size
-			}
 		}
 		p.prefer(p.brokers[0])
 	}
@@ -113,7 +96,7 @@ func (p *partition) String() string        { return fmt.Sprintf("%s-%d", p.Topic
 func (p *partition) offline() bool         { return p.Leader < 0 }
 func (p *partition) on(b *broker) bool     { return slices.Contains(p.brokers, b) }
 func (p *partition) newOn(b *broker) bool  { return !slices.Contains(p.Replicas, b.ID) }
-func (p *partition) fitsOn(b *broker) bool { return p.Size <= b.room || !p.newOn(b) }
+func (p *partition) fitsOn(b *broker) bool { return p.Size <= b.space.room() || !p.newOn(b) }
 
 // inSync reports whether a replica on b will be in the ISR when the reassignment completes.
 func (p *partition) inSync(b *broker) bool {
@@ -177,7 +160,7 @@ func (p *partition) count(b *broker, n int) {
 	b.Replicas += n
 	b.Bytes += int64(n) * p.Size
 	if p.newOn(b) {
-		b.room -= int64(n) * p.Size
+		b.space.count(p, n)
 	}
 }
 

@@ -49,6 +49,44 @@ func (c *Cluster) Reassigning(t testing.TB) (names []string) {
 	return names
 }
 
+// EraseConfigs acts like a tool that enforces its own configs with the non-incremental AlterConfigs. An empty topic
+// stands for the cluster defaults, of which the controller requires min.insync.replicas.
+func (c *Cluster) EraseConfigs(t testing.TB, topic string) {
+	t.Helper()
+	resource := kmsg.AlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic,
+		Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: "min.insync.replicas", Value: new("1")}}}
+	if topic == "" {
+		resource.ResourceType = kmsg.ConfigResourceTypeBroker
+	}
+	Retry(t, "AlterConfigs", func(ctx context.Context) error {
+		resp, err := (&kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{resource}}).RequestWith(ctx, c)
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(resp.Resources[0].ErrorCode)
+	})
+}
+
+// WantRestoredConfigs erases the cluster defaults and a topic's configs, and waits until they are back. It blocks
+// replication meanwhile, because a small partition would move before any command could restore its throttle.
+func (c *Cluster) WantRestoredConfigs(t testing.TB, topic string) {
+	t.Helper()
+	before := c.DynamicConfigs(t, topic)
+	for _, n := range c.Brokers {
+		c.BlockReplication(n, c.Brokers...)
+	}
+	defer c.Heal()
+	c.EraseConfigs(t, "")
+	c.EraseConfigs(t, topic)
+	c.CreateTopic(t, topic+"-barrier", nil, []int32{1}) // a broker that shows it has also applied the changes above
+	Retry(t, "the restored configs", func(context.Context) error {
+		if got := c.DynamicConfigs(t, topic); got != before {
+			return fmt.Errorf("got:\n%s\nwant:\n%s", got, before)
+		}
+		return nil
+	})
+}
+
 // DynamicConfigs returns the dynamic configs of the cluster, the live brokers and some topics, as sorted lines of the
 // form "RESOURCE:KEY=VALUE". It omits min.insync.replicas, which the controller sets by itself.
 func (c *Cluster) DynamicConfigs(t testing.TB, topics ...string) string {

@@ -22,6 +22,9 @@ func (c *Cluster) BlockIncoming(to *Node) {
 // BlockQuorum is Block for the controllers' listeners alone.
 func (c *Cluster) BlockQuorum(from *Node, to ...*Node) { c.hold(toController, from, to) }
 
+// BlockReplication is Block for the brokers' listeners alone.
+func (c *Cluster) BlockReplication(from *Node, to ...*Node) { c.hold(toBroker, from, to) }
+
 // BlockOutgoing holds back a node's requests and responses. It still receives what the other nodes send.
 func (c *Cluster) BlockOutgoing(from *Node, to ...*Node) { c.hold(outgoing, from, to) }
 

@@ -12,6 +12,7 @@ import (
 	"tidemark/test/harness/cluster"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/proc"
+	"tidemark/test/harness/release"
 )
 
 func operationArgs(c *cluster.Cluster, command string) []string {
@@ -20,7 +21,11 @@ func operationArgs(c *cluster.Cluster, command string) []string {
 
 // killOperation kills a command while its throttle holds back a move of the topic "bulk".
 func killOperation(t *testing.T, c *cluster.Cluster, command string) {
-	p := proc.Start(t, "operation", proc.Tidemark(t), operationArgs(c, command+" --apply --throttle 1000")...)
+	killOperationOf(t, proc.Tidemark(t), c, command)
+}
+
+func killOperationOf(t *testing.T, binary string, c *cluster.Cluster, command string) {
+	p := proc.Start(t, "operation", binary, operationArgs(c, command+" --apply --throttle 1000")...)
 	cluster.Retry(t, "throttled moves", func(context.Context) error {
 		if strings.Count(p.Log(), "progress:") < 2 {
 			return errors.New(p.Log())
@@ -131,4 +136,25 @@ func TestDecommissionOnOtherReleases(t *testing.T) {
 			c.CheckTopic(t, "bulk", 512)
 		})
 	}
+}
+
+// TestOperationOfRelease cancels and resumes what version 0.4.0 has begun.
+func TestOperationOfRelease(t *testing.T) {
+	t.Parallel()
+	const command = "decommission --broker 2"
+	released, one := release.Binary(t, "d68e7870"), []cluster.Program{cluster.Go}
+	c := cluster.New(t, cluster.Options{Combined: one, Brokers: one, Settings: patientSettings})
+	c.Broker(1).Settings["tidemark.controller.open"] = "true"
+	c.Format(t)
+	c.Launch(t)
+	c.CreateTopic(t, "bulk", nil, []int32{2})
+	c.FillBytes(t, "bulk", 2<<20)
+	killOperationOf(t, released, c, command)
+	t.Log(c.DynamicConfigs(t, "bulk"))
+	runOperation(t, c, command+" --cancel", "and 1 move in progress")
+	wantDynamicConfigs(t, c, "", "bulk")
+	killOperationOf(t, released, c, command)
+	runOperation(t, c, command+" --apply --throttle 50MB", "Resuming, with 1 move", "Broker 2 holds no replicas")
+	wantDynamicConfigs(t, c, "2:cordoned.log.dirs=*", "bulk")
+	c.CheckTopic(t, "bulk", 512)
 }

@@ -12,31 +12,28 @@ import (
 	"tidemark/test/harness/cluster"
 	"tidemark/test/harness/cluster/scenario"
 	"tidemark/test/harness/must"
-	"tidemark/test/harness/proc"
 )
-
-// ownMounts is set in the environment of a test process that has a mount namespace of its own.
-const ownMounts = "TIDEMARK_TEST_OWN_MOUNTS"
 
 // TestFullDisks gives each of three combined nodes a small file system. It fills one, and then all.
 func TestFullDisks(t *testing.T) {
 	t.Parallel()
-	if os.Getenv(ownMounts) == "" {
-		// This needs root, or a kernel that allows unprivileged user namespaces.
-		proc.Rerun(t, "env", ownMounts+"=1", proc.BinaryEnv+"="+proc.Tidemark(t), "unshare", "--map-root-user", "--mount")
+	if !scenario.InMountNamespace(t) {
 		return
 	}
 	c := cluster.New(t, cluster.Options{Combined: cluster.AllGo, Settings: longTimeouts})
 	for _, n := range c.Nodes() {
-		disk := filepath.Dir(n.Dir())
-		must.Succeed(t, syscall.Mount("none", disk, "tmpfs", 0, "size=96m"))
-		t.Cleanup(func() { must.Succeed(t, syscall.Unmount(disk, syscall.MNT_DETACH)) })
+		scenario.MountDisk(t, filepath.Dir(n.Dir()), 96<<20)
 	}
 	c.Format(t)
 	c.Launch(t)
 	c.Run("one", oneFullDiskScenario)
 	c.Run("all", allFullDisksScenario)
 	c.Finish(t)
+}
+
+func TestMovesOnSmallDisks(t *testing.T) {
+	t.Parallel()
+	scenario.MovesOnSmallDisks(t, cluster.Go)
 }
 
 // fillDisk takes every free byte of a node's file system, and returns the file that holds them.

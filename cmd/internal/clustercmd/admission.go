@@ -1,0 +1,105 @@
+package clustercmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"tidemark/internal/human"
+)
+
+// maxShortages ends an operation that keeps planning a move for which there turns out to be no room.
+const maxShortages = 4
+
+// protectDisks cancels the moves that no longer fit. They return to the queue, since another directory may have room.
+func (e *execution) protectDisks(ctx context.Context, s *snapshot) error {
+	running, speed := filter(e.activeMoves(), s.running.includes), e.throttle
+	if speed != unlimited {
+		for _, l := range e.foreignLimits(running, s) {
+			speed = max(speed, l.rate)
+		}
+	}
+	shortages := s.shortages(running, speed)
+	var moves []move
+	for _, a := range e.active {
+		if found, short := shortages[idOf(a.move)]; a.short.exceeds(spaceTimeout, short) || found.urgent {
+			moves, a.accepted = append(moves, a.move), false
+		}
+	}
+	if moves == nil {
+		return nil
+	}
+	canceled, refused, err := e.cancelMoves(ctx, moves)
+	for _, id := range idsOf(canceled) {
+		e.out.warn(fmt.Sprintf("canceled the move of %s, because %s", id.String(), shortages[id]))
+		e.countShortage(id)
+	}
+	for id, reason := range refused {
+		e.out.notice(id, "%v, although %s", reason, shortages[id])
+	}
+	return err
+}
+
+func (e *execution) countShortage(id partitionID) {
+	if e.shortages[id]++; e.shortages[id] >= maxShortages {
+		e.fail(fmt.Errorf("not enough disk space for %s after %d attempts: check the log directories with kafka-log-dirs",
+			id.String(), maxShortages))
+	}
+}
+
+// missingBrokers returns the brokers that are down and without which a move cannot complete. A move that lowers the
+// replication factor needs all replicas that stay.
+func missingBrokers(v *view, m move) []int32 {
+	needed := adding(m)
+	if len(m.To) < len(m.From) {
+		needed = m.To
+	}
+	return slices.DeleteFunc(slices.Clone(needed), v.alive)
+}
+
+// nextBatch returns the candidates that can start now. It drops those that need a new plan from the queue.
+func (e *execution) nextBatch(s *snapshot, candidates []move) (batch []move, _ map[destination][]partitionID) {
+	if e.failure != nil {
+		e.queue = nil
+		return nil, nil
+	}
+	if slices.ContainsFunc(e.active, func(a *activeMove) bool { return a.accepted && !s.running.includes(a.move) }) {
+		return nil, nil // someone may have canceled it
+	}
+	var dropped, tooLarge []partitionID
+	destinations := map[destination][]partitionID{}
+	cordoned := func(id int32) bool { return findBroker(s.brokers, id).Cordoned }
+	for _, m := range candidates {
+		switch id := idOf(m); {
+		case !s.settledOn(id, m.From) || slices.ContainsFunc(adding(m), cordoned):
+			dropped = append(dropped, id)
+		case len(e.active)+len(batch) < e.maxMoves && len(s.unmeasured(m)) == 0:
+			required, fits := s.admit(m, e.reserve())
+			if !fits {
+				tooLarge = append(tooLarge, id)
+				continue
+			}
+			batch = append(batch, m)
+			for _, d := range required {
+				destinations[d] = append(destinations[d], id)
+			}
+		}
+	}
+	stuck := len(e.active)+len(batch) == 0 && tooLarge != nil
+	if stuck {
+		e.out.notice("space", "waiting for disk space for %s", human.List(sortedNames(tooLarge)))
+	}
+	if e.noRoom.exceeds(spaceTimeout, stuck) {
+		dropped = append(dropped, tooLarge...)
+		for _, id := range tooLarge {
+			e.countShortage(id)
+		}
+	}
+	e.dequeue(dropped)
+	e.outdated = e.outdated || dropped != nil
+	return batch, destinations
+}
+
+func (e *execution) dequeue(ids []partitionID) {
+	e.queue = slices.DeleteFunc(e.queue, func(m move) bool { return slices.Contains(ids, idOf(m)) })
+}
