@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"tidemark/test/harness/eventually"
-	"tidemark/test/harness/manual"
 	"tidemark/test/harness/proc"
 )
 
@@ -19,13 +18,12 @@ import (
 type clusterGuide struct {
 	*testing.T
 	page  string
-	dir   string // the working directory of the reader's shell
 	ports []int
 	local map[string]string // by the guide's address
 }
 
 func readClusterGuide(t *testing.T) *clusterGuide {
-	g := &clusterGuide{T: t, dir: t.TempDir(), ports: proc.FreePorts(t, 9), local: map[string]string{}}
+	g := &clusterGuide{T: t, ports: proc.FreePorts(t, 9), local: map[string]string{}}
 	g.page = g.read("cluster.md")
 	return g
 }
@@ -63,9 +61,11 @@ func (g *clusterGuide) commands(text string) (all [][]string) {
 	return nil
 }
 
-// file returns the arguments that serve the guide's file for a node, in a log directory and with further changes.
+// file returns the arguments that serve the guide's file without security, in a log directory and with further changes.
 func (g *clusterGuide) file(id int, dir string, changes ...string) []string {
-	text := regexp.MustCompile("(?s)```properties\n(.*?)```").FindStringSubmatch(g.page)[1]
+	blocks := regexp.MustCompile("(?s)```properties\n(.*?)```").FindAllStringSubmatch(g.page, -1)
+	text, _, _ := strings.Cut(blocks[0][1], "# Security")
+	text = regexp.MustCompile(`(?m)^listeners=.*\n`).ReplaceAllString(text, blocks[1][1])
 	text = strings.NewReplacer("node.id=1", fmt.Sprint("node.id=", id), "//kafka1", fmt.Sprint("//kafka", id),
 		"/var/lib/tidemark", dir).Replace(text)
 	path := g.TempDir() + "/server.properties"
@@ -107,61 +107,6 @@ func (g *clusterGuide) await(pattern string, commands ...[]string) {
 
 func (g *clusterGuide) words(command string) []string { return strings.Fields(g.localize(command)) }
 
-// follow runs the console commands under some headings of a guide. Like await, it repeats each command until the
-// cluster has reached the state that the guide shows.
-func (g *clusterGuide) follow(name string, headings ...string) {
-	g.Helper()
-	prelude := fmt.Sprintf("set -o pipefail; exec 2>&1; cd %q; tidemark() { %q \"$@\"; }\n", g.dir, proc.Tidemark(g))
-	for _, heading := range headings {
-		_, section, _ := strings.Cut(g.read(name), "\n## "+heading)
-		section, _, _ = strings.Cut(section, "\n## ")
-		steps := consoleStep.FindAllStringSubmatch(section, -1)
-		if len(steps) == 0 {
-			g.Fatalf("%s has no commands under %q", name, heading)
-		}
-		for _, step := range steps {
-			eventually.NoError(g, func() error {
-				got := proc.Run(g, "", "bash", "-c", prelude+g.localize(step[1]))
-				if got.Exit != 0 || !manual.Matches(got.Stdout, step[2]) {
-					return fmt.Errorf("%s: %s\nstatus %d, got:\n%swant:\n%s", name, step[1], got.Exit, got.Stdout, step[2])
-				}
-				return nil
-			})
-		}
-	}
-}
-
-// TestClusterGuideMaintenance restarts a node, adds a broker, moves partitions to it, and decommissions it.
-func TestClusterGuideMaintenance(t *testing.T) {
-	g := readClusterGuide(t)
-	first, third := g.file(1, proc.RoomyDir(t)), g.file(3, proc.RoomyDir(t))
-	first[len(first)-1] += g.localize("127.0.0.1:9464") // the admin listener
-	nodes := g.serve(first, g.file(2, proc.RoomyDir(t)), third)
-	g.follow("cluster.md", "Check the cluster")
-	g.follow("migrate.md", "Choose a migration path")
-
-	g.follow("rolling-restart.md", "1.")
-	nodes[2].Stop(t)
-	g.serve(third)
-	g.follow("rolling-restart.md", "1.", "3.")
-
-	describe := g.words("kafka-topics --bootstrap-server kafka1:9092 --describe")
-	g.await("PartitionCount: 12",
-		g.words("kafka-topics --bootstrap-server kafka1:9092 --alter --topic orders --partitions 12"), describe)
-	g.page = g.read("add-broker.md")
-	added := g.serve(g.file(4, proc.RoomyDir(t)))[0]
-	g.follow("add-broker.md", "Start the broker", "Move partitions to it")
-	g.await(`Replicas: [\d,]*4`, describe)
-	g.follow("reassign-partitions.md", "Change the replication factor")
-	g.await("ReplicationFactor: 2\t", describe)
-	g.follow("reassign-partitions.md", "Resume or cancel", "Choose the replicas yourself")
-	g.await("Replicas: 4,1\t", describe)
-
-	g.follow("decommission-broker.md", "1.")
-	added.Stop(t)
-	g.follow("decommission-broker.md", "2.")
-}
-
 func TestClusterGuideOnOneMachine(t *testing.T) {
 	g := readClusterGuide(t)
 	g.serve(g.commands("for n in")...)
@@ -175,6 +120,7 @@ func TestClusterGuideOnThreeMachines(t *testing.T) {
 	g := readClusterGuide(t)
 	kept, check := t.TempDir(), g.commands("describe --replication")
 	nodes := g.serve(g.file(1, kept), g.file(2, t.TempDir()), g.file(3, t.TempDir()))
+	check[1] = append(check[1][:len(check[1])-1], "1") // a single partition
 	g.await("ReplicationFactor: 3\tConfigs: min.insync.replicas=2", check...)
 	g.await("Follower", check[0])
 

@@ -1,7 +1,8 @@
 //go:build oracle
 
-// Package guides runs the guides to security and tiered storage, and whole secure configurations, with the tidemark
-// binary, as an operator would. It needs OpenSSL, MIT Kerberos, rclone and Java, but starts no Kafka broker.
+// Package guides runs the guides to clusters, security and tiered storage, and whole secure configurations, with the
+// tidemark binary, as an operator would. It needs OpenSSL, curl, MIT Kerberos, rclone and Java, but starts no Kafka
+// broker.
 //
 //	go test -tags oracle ./test/smoke/guides
 package guides

@@ -19,19 +19,11 @@ import (
 // block matches a fenced block, and the block with its output if one follows.
 var block = regexp.MustCompile("(?ms)^```(sh|log)\n(.*?)\n```\n(?:\n```text\n(.*?)```\n)?")
 
-// inBackground matches the loop that starts the nodes of the cluster.
-var inBackground = regexp.MustCompile(`^for n in 1 2 3; do (tidemark serve .*) & done$`)
-
-// awaitsVoters matches what a voter logs until the others have started, and when one of them has given up a handshake
-// that took too long.
-var awaitsVoters = regexp.MustCompile(`msg="[^"]*\b(voters?|controller)\b|` +
-	`msg="connection closed".* listener=CONTROLLER `)
-
-// TestSecurityGuide runs every command of doc/guides/secure.md and secure-cluster.md. The addresses change to free
-// ports on loopback, and a plain process with temporary directories stands in for the service.
+// TestSecurityGuide runs every command of doc/guides/secure.md. The addresses change to free ports on loopback,
+// and a plain process with temporary directories stands in for the service.
 func TestSecurityGuide(t *testing.T) {
 	dir, bin, etc := t.TempDir(), t.TempDir(), t.TempDir()
-	free := proc.FreePorts(t, 11)
+	free := proc.FreePorts(t, 2)
 	port, adminPort := fmt.Sprint(":", free[0]), fmt.Sprint(":", free[1])
 	local := strings.NewReplacer("//:9092", "//127.0.0.1"+port, ":9092", port, ":9464", adminPort, "broker.example.org",
 		"localhost", "/etc/tidemark", etc, "/var/lib/tidemark", dir+"/data",
@@ -39,7 +31,6 @@ func TestSecurityGuide(t *testing.T) {
 		"sudo systemctl restart tidemark", "tidemark serve --config "+etc+"/server.properties",
 	)
 	page := local.Replace(read(t, "../../../doc/guides/secure.md"))
-	cluster := local.Replace(read(t, "../../../doc/guides/secure-cluster.md"))
 	must.Succeed(t, os.Symlink(proc.Tidemark(t), filepath.Join(bin, "tidemark")))
 	r := &reader{t: t, admin: "127.0.0.1" + adminPort,
 		prelude: fmt.Sprintf("set -euo pipefail; umask 022; cd %q; PATH=%q:$PATH\n", dir, bin)}
@@ -51,24 +42,6 @@ func TestSecurityGuide(t *testing.T) {
 		t.Errorf("Kafka's tool with the page's client file: %+v", java)
 	}
 	r.stop(r.broker)
-	r.follow(r.onPorts(cluster, free[2:]))
-	for _, node := range r.nodes {
-		r.stop(node)
-	}
-}
-
-// onPorts replaces the three ports of each of three nodes, where the page spells them out and where it computes them.
-func (r *reader) onPorts(part string, free []int) string {
-	var changes []string
-	for kind, end := range []string{"92", "93", "64"} {
-		changes = append(changes, ":9${n}"+end, ":${ports"+end+"[n]}")
-		for n := 1; n <= 3; n++ {
-			port := free[3*kind+n-1]
-			changes = append(changes, fmt.Sprint(":9", n, end), fmt.Sprint(":", port))
-			r.prelude += fmt.Sprintf("ports%s[%d]=%d\n", end, n, port)
-		}
-	}
-	return strings.NewReplacer(changes...).Replace(part)
 }
 
 // reader holds the state of the page's terminals.
@@ -77,7 +50,6 @@ type reader struct {
 	prelude string // restores the state of the shell
 	admin   string // the address of the broker's admin port
 	broker  *proc.Process
-	nodes   []*proc.Process // of the cluster
 }
 
 // follow runs the blocks of a part of the page.
@@ -90,8 +62,6 @@ func (r *reader) follow(part string) {
 		switch kind, text, output := m[1], m[2], m[3]; {
 		case kind == "log":
 			mustLog(r.t, r.broker, text)
-		case inBackground.MatchString(text):
-			r.serveTogether(inBackground.FindStringSubmatch(text)[1])
 		case strings.HasPrefix(text, "tidemark serve"):
 			r.stop(r.broker)
 			r.broker = r.serve(text + " --set tidemark.admin.listener=" + r.admin)
@@ -104,29 +74,17 @@ func (r *reader) follow(part string) {
 // serve starts a node, which must get ready without a warning.
 func (r *reader) serve(command string) *proc.Process {
 	node := proc.Start(r.t, "tidemark", "bash", "-c", r.prelude+"exec "+command)
-	r.awaitReady(node)
+	for _, line := range startupWarnings(r.t, node) {
+		r.t.Errorf("the start warns: %s", line)
+	}
 	return node
 }
 
-func (r *reader) serveTogether(command string) {
-	for n := 1; n <= 3; n++ {
-		script := fmt.Sprint(r.prelude, "n=", n, "; exec ", command)
-		r.nodes = append(r.nodes, proc.Start(r.t, "tidemark", "bash", "-c", script))
-	}
-	for _, node := range r.nodes {
-		r.awaitReady(node)
-	}
-}
-
-// awaitReady accepts only the warnings of a voter that has started before the others.
-func (r *reader) awaitReady(node *proc.Process) {
-	mustLog(r.t, node, ready)
+// startupWarnings waits until a node is ready, and returns the warnings that it has logged until then.
+func startupWarnings(t *testing.T, node *proc.Process) []string {
+	mustLog(t, node, ready)
 	started, _, _ := strings.Cut(node.Log(), ready)
-	for line := range strings.Lines(started) {
-		if strings.Contains(line, "level=WARN") && (r.nodes == nil || !awaitsVoters.MatchString(line)) {
-			r.t.Errorf("the start warns: %s", line)
-		}
-	}
+	return regexp.MustCompile(`level=WARN.*`).FindAllString(started, -1)
 }
 
 func (r *reader) run(commands, output string) {
