@@ -11,14 +11,23 @@ import (
 )
 
 // rejectEmptyConnection keeps an unset shell variable, as in --bootstrap-server "$STAGING", from selecting the default
-// cluster. It returns a PersistentPreRunE function.
-func rejectEmptyConnection(env *cli.Env) func(*cobra.Command, []string) error {
-	return func(c *cobra.Command, args []string) error {
-		takesDirs := strings.Contains(c.Use, "DIR")
-		bootstrap, file := c.Flag("bootstrap-server"), c.Flag("command-config")
-		if os.Getenv(cli.ConfigVariable) == "" || takesDirs && len(args) > 0 || bootstrap == nil || file == nil ||
-			!bootstrap.Changed && !file.Changed || bootstrap.Value.String()+file.Value.String() != "" {
-			return nil
+// cluster in c or its subcommands.
+func rejectEmptyConnection(env *cli.Env, c *cobra.Command) {
+	for _, sub := range c.Commands() {
+		rejectEmptyConnection(env, sub)
+	}
+	bootstrap, file := c.Flag("bootstrap-server"), c.Flag("command-config")
+	if os.Getenv(cli.ConfigVariable) == "" || bootstrap == nil || file == nil {
+		return
+	}
+	checkArgs, takesDirs := c.Args, strings.Contains(c.Use, "DIR")
+	if checkArgs == nil {
+		checkArgs = cobra.ArbitraryArgs
+	}
+	c.Args = func(c *cobra.Command, args []string) error {
+		empty := (bootstrap.Changed || file.Changed) && bootstrap.Value.String()+file.Value.String() == ""
+		if !empty || takesDirs && len(args) > 0 {
+			return checkArgs(c, args)
 		}
 		err := fmt.Errorf("--bootstrap-server or --command-config is empty; omit both to use %s", cli.ConfigVariable)
 		if takesDirs { // these commands reserve status 1 for findings

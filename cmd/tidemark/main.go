@@ -74,6 +74,7 @@ func dispatch(ctx context.Context, env *cli.Env, args []string) int {
 	}
 	root := rootCommand(env)
 	warnOfRepeatedFlags(env, root)
+	rejectEmptyConnection(env, root)
 	root.SetArgs(args[1:])
 	cmd, err := root.ExecuteContextC(ctx)
 	return exitStatus(env, logLastError(env, cmd, args[1:], err))
@@ -118,7 +119,6 @@ func rootCommand(env *cli.Env) *cobra.Command {
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	root.PersistentPreRunE = rejectEmptyConnection(env)
 	root.SetHelpTemplate(helpTemplate)
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.Flags().BoolP("version", "v", false, "show the version of this binary")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -26,6 +27,8 @@ With --bootstrap-server, it connects to Kafka or Tidemark as a client does: DNS,
 SASL, metadata, and then every advertised address. It reports the first step that fails and
 the setting to change. It then checks the partitions and groups that the user may describe,
 and with --for, watches the groups' progress for that long. Run it where the client runs.
+The address can also come from --command-config, or from the file in TIDEMARK_COMMAND_CONFIG
+if you supply no admin token.
 
 With DIR, it reads the log directories or partition directories of one Kafka or Tidemark node,
 running or stopped, and changes nothing. Files do not show rejected requests, quotas, missed
@@ -73,7 +76,7 @@ func WhyCommand(env *cli.Env) *cobra.Command {
 		"`DURATION` after which an open transaction or an inactive group member is reported")
 	f.BoolVar(&o.json, "json", false, "print one JSON object per line instead of text")
 	f.StringVar(&port.address, "admin", "127.0.0.1:9464", "`HOST:PORT` or URL of any node's tidemark.admin.listener")
-	f.StringVar(&port.tokenFile, "token-file", "", "`FILE` with the token of the admin port")
+	f.StringVar(&port.tokenFile, "token-file", "", "`FILE` with the token of the admin port (default $"+cli.TokenVariable+")")
 	f.StringVar(&o.config, "config", "", "with DIR: `FILE` with the broker's settings (server.properties)")
 	f.StringArrayVar(&o.set, "set", nil, "with DIR: `KEY=VALUE`, a topic config that applies to all topics")
 	o.addWhyClientFlags(c)
@@ -91,7 +94,7 @@ func (o *options) diagnose(c *cobra.Command, dirs []string, port adminPort, q wh
 	switch err := q.Check(); {
 	case err != nil:
 		return nil, err
-	case c.Flags().Changed("bootstrap-server"):
+	case o.connectsAsClient(c, dirs, q):
 		return o.diagnoseAsClient(c, dirs, q)
 	case c.Flags().Changed("timeout"):
 		return nil, errors.New("--timeout needs --bootstrap-server")
@@ -104,7 +107,12 @@ func (o *options) diagnose(c *cobra.Command, dirs []string, port adminPort, q wh
 	case o.config != "" || len(o.set) > 0:
 		return nil, errors.New("--config and --set need a DIR: a running broker knows its settings")
 	}
-	port.settings = o.clientSettings
+	port.settings = func() (cli.Properties, error) {
+		return cli.Connection{File: o.cluster.clientConfig}.LoadForHTTPS(o.env)
+	}
+	if !c.Flags().Changed("token-file") {
+		port.tokenFile = os.Getenv(cli.TokenVariable)
+	}
 	return port.fetchReport(c.Context(), q)
 }
 

@@ -1,0 +1,106 @@
+package main
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/test/harness/certs"
+	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/must"
+	testnode "tidemark/test/harness/node"
+	"tidemark/tidemarktest"
+)
+
+const librdkafkaLogin = "security.protocol=sasl_plaintext\nsasl.mechanisms=PLAIN\nsasl.username=ann\n" +
+	"sasl.password=topsecret\n"
+
+// expectCommand looks for texts in both outputs. A text that starts with ! must be absent.
+func expectCommand(t *testing.T, line string, status int, texts ...string) {
+	t.Helper()
+	out, errs, got := call(t, "hello\n", strings.Fields(line)...)
+	for _, text := range append(texts, "!topsecret") {
+		text, absent := strings.CutPrefix(text, "!")
+		if got != status || strings.Contains(out+errs, text) == absent || strings.Contains(out, "using the cluster") {
+			t.Errorf("%s: status %d, want %d and %q in:\n%s%s", line, got, status, texts, out, errs)
+			return
+		}
+	}
+}
+
+func TestDefaultConfigFile(t *testing.T) {
+	n := testnode.NewStandalone(t, testnode.InProcess{}, map[string]string{"sasl.enabled.mechanisms": "PLAIN",
+		"listener.name.login.plain.sasl.jaas.config": "org.apache.kafka.common.security.plain.PlainLoginModule " +
+			`required user_ann="topsecret";`})
+	address := n.AddListener("LOGIN", "SASL_PLAINTEXT")
+	n.Start(t)
+	other := tidemarktest.Start(t, tidemarktest.Options{}) // it rejects a client that tries to log in
+	must.Succeed(t, other.CreateTopic(t.Context(), "orders", 1, nil))
+	file := certs.File(t, []byte(librdkafkaLogin+"group.id=billing\nauto.offset.reset=smallest\nbootstrap.servers="+address))
+	otherFile := certs.File(t, []byte("bootstrap.servers="+other.Addr()))
+	announced := "using the cluster at " + address + " (from " + cli.ConfigVariable
+
+	expectCommand(t, "kafka-topics --list --command-config "+file+" --bootstrap-server "+address, 1, "!using")
+	expectCommand(t, "cluster rebalance", 1, "specify the cluster")
+	expectCommand(t, "why --command-config "+file, 0, address)
+
+	t.Setenv(cli.ConfigVariable, file)
+	for _, line := range []string{"kafka-topics --create --topic orders", "kafka-console-producer --topic orders",
+		"kafka-console-consumer --topic orders --partition 0 --offset 0 --max-messages 1", "kafka-cluster cluster-id",
+		"kafka-features describe", "kafka-transactions list", "kafka-metadata-quorum describe --status", "kafka-groups --list",
+		"kafka-configs --describe --topic orders", "kafka-reassign-partitions --list", "kafka-consumer-groups --list",
+		"kafka-log-dirs --describe", "kafka-get-offsets --topic orders", "cluster rebalance --apply --json"} {
+		expectCommand(t, line, 0, announced, "!billing", "!no effect")
+	}
+	expectCommand(t, "cluster rebalance --apply --bootstrap-server=", 1, "is empty")
+	expectCommand(t, "log cat --command-config=", 2, "is empty")
+	expectCommand(t, "kafka-topics --list --bootstrap-server=", 1, "!orders")
+	expectCommand(t, "standby add --node 7 orders", 1, announced)
+	expectCommand(t, "kafka-topics --version", 0, "!using")
+	expectCommand(t, "kafka-topics --list --bootstrap-server "+address, 0, "orders", "!using")
+	expectCommand(t, "kafka-cluster cluster-id -b "+other.Addr()+" -c "+otherFile, 0, "!using")
+	expectCommand(t, "why --timeout 1m", 0, address)
+	expectCommand(t, "log cat --topic orders", 0, "hello")
+	expectCommand(t, "log cat --topic orders --command-config "+otherFile, 0, "!hello")
+	expectCommand(t, "log repair --apply", 2, "specify a partition directory")
+	expectCommand(t, "copy-topic --topic orders --from "+address+" --bootstrap-server "+other.Addr(), 0, "is not used")
+	expectCommand(t, "copy-topic --topic orders --append --from "+other.Addr(), 0, announced, "pass --from-config")
+	expectCommand(t, "copy-topic --topic orders --append --from-config "+otherFile, 0, announced)
+	for _, line := range []string{"log cat --topic a,o", "why --topic o", "cluster rebalance --topic o", "standby add o",
+		"kafka-topics --topic o", "copy-topic --from " + address + " --topic o"} {
+		eventually.True(t, line+" is completed", func() bool { // completion gives up on a busy machine
+			out, _, _ := call(t, "", strings.Fields("__complete "+line)...)
+			return strings.HasPrefix(out, line[strings.LastIndex(line, " ")+1:]+"rders\n")
+		})
+	}
+
+	mustWrite(t, file, []byte(librdkafkaLogin+"bootstrap.servers="+other.Addr()))
+	for _, command := range []string{"log cat", "kafka-topics --list", "kafka-cluster cluster-id"} {
+		expectCommand(t, command+" --bootstrap-server "+address, 0)
+		expectCommand(t, command+" --command-config /dev/null --bootstrap-server "+other.Addr(), 0)
+	}
+	mustWrite(t, file, []byte(librdkafkaLogin+"sasl.username=bob"))
+	expectCommand(t, "log cat --bootstrap-server "+address, 2, "the client settings came from "+file)
+	mustWrite(t, file, []byte(librdkafkaLogin))
+	expectCommand(t, "log cat --bootstrap-server "+address, 0, "hello")
+
+	t.Setenv(cli.ConfigVariable, file+".missing")
+	t.Setenv(cli.TokenVariable, file+".missing")
+	expectCommand(t, "log cat", 2, cli.ConfigVariable, "no such file")
+	expectCommand(t, "kafka-topics --list --bootstrap-server "+other.Addr(), 1, "no such file")
+	expectCommand(t, "__complete log cat --topic o", 0, "!orders", "!no such file")
+	expectCommand(t, "log cat --topic orders "+n.Dir(), 0, "hello", "!.missing")
+	expectCommand(t, "why --about lookups "+n.Dir(), 0, "!.missing")
+}
+
+func TestDefaultAdminToken(t *testing.T) {
+	port := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		http.Error(w, r.Header.Get("Authorization"), http.StatusBadRequest)
+	}))
+	defer port.Close()
+	t.Setenv(cli.TokenVariable, certs.File(t, []byte("default\n")))
+	expectCommand(t, "why --admin "+port.URL, 2, "Bearer default")
+	expectCommand(t, "why --admin "+port.URL+" --token-file "+certs.File(t, []byte("flag")), 2, "Bearer flag")
+}
