@@ -148,6 +148,10 @@ func TestCheckPeersFindsMistakes(t *testing.T) {
 		expectMistakesToFail(t, ca, changed(o, props{"process.roles": "controller",
 			"listeners": "CONTROLLER://127.0.0.1:9100"}))
 
+		expectCheck(t, newBrokerOf(t, o), props{config.MembershipKey: "standby", "super.users": "User:admin", "node.id": "8",
+			"listeners": "INTERNAL://127.0.0.1:9308", brokertest.AdminKey: "127.0.0.1:9208",
+			staticVoters: "1@127.0.0.1:9101,2@127.0.0.1:9102"}, 0, peersNotReached, "accepted: broker 1")
+
 		// A node with a new disk gets the brokers from the quorum.
 		dir := t.TempDir()
 		expectCheck(t, o, props{"log.dirs": dir}, 0, "accepted: broker 1")

@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/broker/access"
 	"tidemark/internal/broker/listeners"
 	"tidemark/internal/broker/settings"
+	"tidemark/internal/config"
 	"tidemark/internal/security/auth"
 )
 
@@ -21,7 +22,7 @@ import (
 // credentials are unknown here, so it uses the node's own. Kafka also needs those to work, because it connects to
 // itself.
 func (c *checker) probeSelf(ctx context.Context, peers []probe) []probe {
-	if len(peers) == 0 {
+	if len(peers) == 0 || c.Config.Broker().Member.Membership == config.Standby { // no node depends on a standby
 		return nil
 	}
 	all, ch := c.Listeners.All(), peers[0].channel
