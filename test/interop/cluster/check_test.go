@@ -24,14 +24,19 @@ func TestCheckTriesKafkaPeers(t *testing.T) {
 		}
 		cluster.Retry(t, "the result of the check", func(context.Context) error { // a busy peer is not reached
 			r := proc.Run(t, "", proc.Tidemark(t), args...)
-			if r.Exit != status {
-				return fmt.Errorf("%+v", r)
+			if r.Exit == status && cluster.ContainsAll(r.Stdout+r.Stderr, wanted...) == nil {
+				return nil
 			}
-			return cluster.ContainsAll(r.Stdout+r.Stderr, wanted...)
+			err := fmt.Errorf("want status %d and %q, got %+v", status, wanted, r)
+			if r.Exit == 2 || strings.Contains(r.Stdout, "within 5s") || strings.Contains(r.Stdout, "deadline exceeded") {
+				return err
+			}
+			t.Error(err)
+			return nil
 		})
 	}
 	n := c.Broker(2)
-	expect(c.Broker(1), nil, 0, "accepted: broker 2")
+	expect(c.Broker(1), []string{"tidemark.controller.open=true"}, 0, "accepted: broker 2")
 	expect(n, nil, 0, "accepted: voter 1", "accepted: broker 1")
 	for listener, peer := range map[string]string{"controller": "voter 1", "broker": "broker 1"} {
 		key := "listener.name." + listener + ".scram-sha-256.sasl.jaas.config"
