@@ -38,7 +38,8 @@ func TestDefaultConfigFile(t *testing.T) {
 	n.Start(t)
 	other := tidemarktest.Start(t, tidemarktest.Options{}) // it rejects a client that tries to log in
 	must.Succeed(t, other.CreateTopic(t.Context(), "orders", 1, nil))
-	file := certs.File(t, []byte(librdkafkaLogin+"group.id=billing\nauto.offset.reset=smallest\nbootstrap.servers="+address))
+	file := certs.File(t,
+		[]byte(librdkafkaLogin+"group.id=billing\nauto.offset.reset=smallest\nbootstrap.servers="+address))
 	otherFile := certs.File(t, []byte("bootstrap.servers="+other.Addr()))
 	announced := "using the cluster at " + address + " (from " + cli.ConfigVariable
 
@@ -49,7 +50,8 @@ func TestDefaultConfigFile(t *testing.T) {
 	t.Setenv(cli.ConfigVariable, file)
 	for _, line := range []string{"kafka-topics --create --topic orders", "kafka-console-producer --topic orders",
 		"kafka-console-consumer --topic orders --partition 0 --offset 0 --max-messages 1", "kafka-cluster cluster-id",
-		"kafka-features describe", "kafka-transactions list", "kafka-metadata-quorum describe --status", "kafka-groups --list",
+		"kafka-features describe", "kafka-transactions list", "kafka-metadata-quorum describe --status",
+		"kafka-groups --list",
 		"kafka-configs --describe --topic orders", "kafka-reassign-partitions --list", "kafka-consumer-groups --list",
 		"kafka-log-dirs --describe", "kafka-get-offsets --topic orders", "cluster rebalance --apply --json"} {
 		expectCommand(t, line, 0, announced, "!billing", "!no effect")

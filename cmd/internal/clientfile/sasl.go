@@ -25,9 +25,10 @@ const (
 )
 
 var (
-	passwordKeys    = []string{"sasl.username", "sasl.password"}
-	kerberosKeys    = []string{"sasl.kerberos.principal", "sasl.kerberos.keytab"}
-	oidcKeys        = []string{"sasl.oauthbearer.client.id", "sasl.oauthbearer.client.secret", "sasl.oauthbearer.extensions"}
+	passwordKeys = []string{"sasl.username", "sasl.password"}
+	kerberosKeys = []string{"sasl.kerberos.principal", "sasl.kerberos.keytab"}
+	oidcKeys     = []string{"sasl.oauthbearer.client.id", "sasl.oauthbearer.client.secret",
+		"sasl.oauthbearer.extensions"}
 	loginKeys       = slices.Concat(passwordKeys, kerberosKeys, oidcKeys, []string{unsecuredKey})
 	saslCredentials = slices.Concat(loginKeys, []string{jaasKey, clientSecretKey})
 )

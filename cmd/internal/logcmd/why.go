@@ -76,7 +76,8 @@ func WhyCommand(env *cli.Env) *cobra.Command {
 		"`DURATION` after which an open transaction or an inactive group member is reported")
 	f.BoolVar(&o.json, "json", false, "print one JSON object per line instead of text")
 	f.StringVar(&port.address, "admin", "127.0.0.1:9464", "`HOST:PORT` or URL of any node's tidemark.admin.listener")
-	f.StringVar(&port.tokenFile, "token-file", "", "`FILE` with the token of the admin port (default $"+cli.TokenVariable+")")
+	f.StringVar(&port.tokenFile, "token-file", "",
+		"`FILE` with the token of the admin port (default $"+cli.TokenVariable+")")
 	f.StringVar(&o.config, "config", "", "with DIR: `FILE` with the broker's settings (server.properties)")
 	f.StringArrayVar(&o.set, "set", nil, "with DIR: `KEY=VALUE`, a topic config that applies to all topics")
 	o.addWhyClientFlags(c)

@@ -1,0 +1,36 @@
+package logcmd
+
+import (
+	"io"
+	"strings"
+	"testing"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/observe/why"
+	"tidemark/test/harness/must"
+)
+
+func TestWhyChoosesBetweenClientAndAdminPort(t *testing.T) {
+	const address = "bootstrap.servers=kafka1:9092"
+	env, file := &cli.Env{Stderr: io.Discard}, t.TempDir()+"/client.conf"
+	t.Setenv(cli.ConfigVariable, file)
+	for _, c := range []struct {
+		config, tokenFile, args string
+		asClient                bool
+	}{
+		{address, "", "", true},
+		{"", "", "", false},
+		{address, "token", "", false},
+		{address, "token", "--command-config other", true},
+		{address, "", "--admin kafka1:9464", false},
+		{address, "", "dir", false},
+	} {
+		mustWrite(t, file, []byte(c.config))
+		t.Setenv(cli.TokenVariable, c.tokenFile)
+		command := WhyCommand(env)
+		must.Succeed(t, command.ParseFlags(strings.Fields(c.args)))
+		if got := newOptions(env).connectsAsClient(command, command.Flags().Args(), why.Question{}); got != c.asClient {
+			t.Errorf("%+v: got %t", c, got)
+		}
+	}
+}
