@@ -221,7 +221,8 @@ func (t *searchTable) run(cmd *exec.Cmd) searchCost {
 	return searchCost{usage: u}
 }
 
-// runAgainst takes the bytes from the broker's counters. Those of the client would miss kcat's recvmsg calls.
+// runAgainst counts the transferred bytes at the client, because the kernel's counters miss Tidemark's splice calls.
+// They also miss kcat's recvmsg calls, so its bytes are counted at Kafka.
 func (t *searchTable) runAgainst(broker *proc.Process, cmd *exec.Cmd) searchCost {
 	sample := func() (counters, int64) {
 		c, err := readCounters(broker.PID())
@@ -232,7 +233,10 @@ func (t *searchTable) runAgainst(broker *proc.Process, cmd *exec.Cmd) searchCost
 	before, writtenBefore := sample()
 	c := t.run(cmd)
 	after, writtenAfter := sample()
-	c.readBytes, c.transferred = after.readBytes-before.readBytes, writtenAfter-writtenBefore
+	c.readBytes, c.transferred = after.readBytes-before.readBytes, c.readBytes
+	if slices.Contains(cmd.Args, kcatPipeline) {
+		c.transferred = writtenAfter - writtenBefore
+	}
 	c.brokerCPU = after.cpu - before.cpu
 	return c
 }
