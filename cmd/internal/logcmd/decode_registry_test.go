@@ -54,7 +54,8 @@ func TestSchemasFromARegistry(t *testing.T) {
 	secure.TLS = &tls.Config{Certificates: []tls.Certificate{*own.TLS()}, ClientAuth: tls.RequireAnyClientCert}
 	secure.StartTLS()
 	defer secure.Close()
-	broken := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	abort := func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
+	broken := httptest.NewServer(http.HandlerFunc(abort))
 	defer broken.Close()
 
 	dir := withKeys(t, map[string][]record.Record{"t": {wireKey(7, "\x02")}, "old": {wireKey(1, avroKey)},
@@ -62,7 +63,8 @@ func TestSchemasFromARegistry(t *testing.T) {
 	client, cluster := brokerWithTopics(t, 1, "t")
 	must.Succeed(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Key: wireKey(7, "\x02").Key}).FirstErr())
 	config := func(url string, lines ...string) string {
-		return " --decode --command-config " + certs.File(t, []byte("schema.registry.url="+url+"\n"+strings.Join(lines, "\n")))
+		return " --decode --command-config " +
+			certs.File(t, []byte("schema.registry.url="+url+"\n"+strings.Join(lines, "\n")))
 	}
 	login := func(s *httptest.Server) string { return strings.Replace(s.URL, "//", "//"+registryUser+"@", 1) }
 	const blue, userInfo = "\t\"BLUE\"\t", "basic.auth.user.info=" + registryUser
