@@ -54,7 +54,7 @@ func SearchesOfChangingLogs(t *testing.T, c *cluster.Cluster) {
 	s := searchTest{c, t, NewRand(t), c.Client(t)}
 	c.CreateTopic(t, "table", map[string]string{"cleanup.policy": "compact", "segment.ms": "500",
 		"min.cleanable.dirty.ratio": "0"}, []int32{1, 2}, []int32{2, 1})
-	c.CreateTopic(t, "events", nil, []int32{1, 2}, []int32{2, 1})
+	c.CreateTopic(t, "events", map[string]string{"segment.ms": "500"}, []int32{1, 2}, []int32{2, 1})
 	s.write("table", s.rng.Perm(searchKeys))
 	s.write("events", s.rng.Perm(searchKeys))
 	defer s.keepWriting("table", "events")()
@@ -68,7 +68,7 @@ func SearchesOfChangingLogs(t *testing.T, c *cluster.Cluster) {
 	}
 	s.duringDeletion(func() { c.DeleteRecords(t, "events", 1+s.rng.Int64N(searchKeys/2)) })
 	s.duringDeletion(func() {
-		s.setRetention("1")
+		s.setRetention("2000")
 		eventually.True(t, "retention deletes the records", func() bool { return len(s.consume("events")) == 0 })
 		s.setRetention("-1")
 	})
@@ -201,8 +201,9 @@ func (s searchTest) wantOnly(command string, got, consumed []searched) {
 
 // search runs a command, and calls change before its first output.
 func (s searchTest) search(command string, status int, change func()) (records, omitted []searched) {
-	change = sync.OnceFunc(change)
-	stdout, stderr := &delayedOutput{before: change}, &delayedOutput{before: change}
+	var once sync.Once
+	changeOnce := func() { once.Do(change) }
+	stdout, stderr := &delayedOutput{before: changeOnce}, &delayedOutput{before: changeOnce}
 	got := RunLogTool(s.t.Context(), s.t, s.Cluster,
 		command+" --json --fail-if-partial --bootstrap-server "+s.Broker(1).Addr, stdout, stderr)
 	if got != status {
