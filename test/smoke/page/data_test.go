@@ -34,11 +34,15 @@ func traffic(topic string, partition int32, n int, now time.Time) (records []*kg
 		if -9 < hours && hours < -8 {
 			continue
 		}
+		padding := ""
+		if hours < -0.1 { // the newest records appear in the manual's screenshot
+			padding = fmt.Sprintf(`,"note":"%0200d"`, 0)
+		}
 		records = append(records, &kgo.Record{Topic: topic, Partition: partition,
 			Timestamp: now.Add(time.Duration(hours * float64(time.Hour))),
 			Key:       fmt.Appendf(nil, "customer-%d", random.IntN(9000)),
-			Value: fmt.Appendf(nil, `{"order":%d,"status":"paid","amount":%.2f,"currency":"EUR","note":"%0200d"}`,
-				len(records), 200*random.Float64(), 0)})
+			Value: fmt.Appendf(nil, `{"order":%d,"status":"paid","amount":%.2f,"currency":"EUR"%s}`,
+				len(records), 200*random.Float64(), padding)})
 	}
 	return records
 }

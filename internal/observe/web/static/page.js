@@ -251,7 +251,7 @@ function enhancePage() {
     if (radio.value === sessionStorage.getItem("unit")) radio.checked = true;
     radio.onchange = () => sessionStorage.setItem("unit", radio.value);
   }
-  one("details:target")?.setAttribute("open", "");
+  for (const panel of document.querySelectorAll("details[id]")) panel.open ||= location.hash === `#${panel.id}`;
 }
 
 const zone = wantedZone();
