@@ -76,7 +76,7 @@ func (f *File) translateSASL() (err error) {
 
 func (f *File) passwordLogin() error {
 	if !f.has("sasl.username") || !f.has("sasl.password") {
-		return errors.New("the SASL mechanism needs sasl.username and sasl.password, or sasl.jaas.config")
+		return errors.New("the SASL mechanism needs sasl.username and sasl.password, or a JAAS entry in " + jaasKey)
 	}
 	if pitfall := properties.Pitfall(f.text("sasl.username")); pitfall != "" {
 		f.warn("sasl.username: %s", pitfall)
