@@ -44,7 +44,7 @@ func (c *commands) start(ctx context.Context, edited string) error {
 		c.createTopics(ctx, s, b.Addresses()[max(s.plainListener, 0)])
 		for _, address := range s.controllerAddresses { // some health checks probe the controller's port
 			// The port is in use if the node has turned out to be one of several controllers.
-			if err := holdPort(address); err != nil && !errors.Is(err, syscall.EADDRINUSE) {
+			if err := holdPort(address, warnOfRequests(c.log)); err != nil && !errors.Is(err, syscall.EADDRINUSE) {
 				c.log.Warn("cannot open the controller port", "error", err)
 			}
 		}
@@ -86,14 +86,15 @@ func PrintStartupLines(env *cli.Env, nodeID int32) {
 
 func logLine(env *cli.Env, source, text string) { cli.Log(env.Stdout, env.Now(), "INFO", source, text) }
 
-// holdPort keeps a port open until the process ends, and closes every connection to it at once.
-func holdPort(address string) error {
+// holdPort keeps a port open until the process ends, and closes every connection after inspect has returned.
+func holdPort(address string, inspect func(net.Conn)) error {
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
 		return err
 	}
 	go func() {
 		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+			inspect(conn)
 			_ = conn.Close()
 		}
 	}()

@@ -37,7 +37,7 @@ func (c *commands) holdZooKeeperPort(ctx context.Context, file string) error {
 		return fmt.Errorf("%s: %w", file, err)
 	}
 	port := cmp.Or(properties.Map(entries)["clientPort"], "2181")
-	if err := holdPort(":" + port); err != nil {
+	if err := holdPort(":"+port, func(net.Conn) {}); err != nil {
 		return err
 	}
 	c.log.Warn("this image has no ZooKeeper and the broker needs none; the port is open but serves nothing", "port", port)
