@@ -165,11 +165,12 @@ func (c *clusterController) start(ctx context.Context, port *admin.Port, brokers
 	if brokers == nil {
 		completed = c.rpc
 	}
-	if err := serveQuorum(b, c.dirs.ClusterID(), c.controller, completed); err != nil {
+	server, err := serveQuorum(b, c.dirs.ClusterID(), c.controller, completed)
+	if err != nil {
 		return nil, err
 	}
 	port.AttachMetadata(node.Image)
-	port.AttachController(admin.Controller{Status: node.Status, HasBroker: c.servesClients})
+	port.AttachController(admin.Controller{Status: node.Status, Incidents: server.Incidents, HasBroker: c.servesClients})
 	if err := c.controller.AwaitQuorum(ctx); err != nil {
 		return nil, err
 	}

@@ -43,12 +43,13 @@ func (s *brokerService) serve(ctx context.Context) error {
 	o.Shares, o.ShareStore, o.ShareFetches = co.Shares, co.ShareStore, co.ShareFetches
 	o.NodeRPC, o.Standby, o.Rejects = s.o.rpc, s.o.standby, s.o.rejects
 	o.ClientHosts = func() incident.ClientHosts { return s.server.ClientHosts() }
+	o.Deletions = &s.deletions
 	s.api = api.New(o)
 	var handler protocol.Handler = s.api
 	if b.opts.Intercept != nil {
 		handler = b.opts.Intercept(handler, s.o.metadata.Image)
 	}
-	if s.server, err = newServer(b, handler, s.api.Versions(), s.o.metadata.Image()); err != nil {
+	if s.server, err = newServer(b, o.Profile, handler, s.api.Versions(), s.o.metadata.Image()); err != nil {
 		return err
 	}
 	var serving sync.WaitGroup
@@ -78,15 +79,15 @@ func (s *brokerService) limitConnections() {
 
 // serveQuorum joins the quorum and starts serving the controller listeners. They have a separate server, so that
 // clients cannot exhaust the connections or the memory that votes and heartbeats need.
-func serveQuorum(b *baseNode, clusterID string, c *control.Controller, rpc api.NodeRPC) error {
+func serveQuorum(b *baseNode, clusterID string, c *control.Controller, rpc api.NodeRPC) (*server.Server, error) {
 	node := c.Node()
 	o := apiOptions(b, clusterID)
 	o.Profile, o.Features, o.Controller, o.Metadata = protocol.Controller, c.Features, node, node.LocalView()
 	o.NodeRPC = rpc
 	handler := api.New(o)
-	s, err := newServer(b, handler, handler.Versions(), metadata.NewImage())
+	s, err := newServer(b, o.Profile, handler, handler.Versions(), metadata.NewImage())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	node.Subscribe(b.metrics.CountElections(func() bool { return node.ActiveController() != nil }))
 	node.Start(handler.LocalClient(), handler.Versions().Ranges())
@@ -96,7 +97,7 @@ func serveQuorum(b *baseNode, clusterID string, c *control.Controller, rpc api.N
 		b.log.Info("the controller accepts brokers", "listener", l.Name, "address", l.Advertised.Address())
 	}
 	b.metrics.WatchController(node.Status, node.Image)
-	return nil
+	return s, nil
 }
 
 // serveUnformatted runs a temporary server that tells other controllers that this one has no cluster id yet. The
@@ -105,7 +106,7 @@ func serveUnformatted(b *baseNode) (stop func(context.Context) error, err error)
 	o := apiOptions(b, "")
 	o.Profile = protocol.Controller
 	handler := api.New(o)
-	s, err := newServer(b, handler, handler.Versions(), metadata.NewImage())
+	s, err := newServer(b, o.Profile, handler, handler.Versions(), metadata.NewImage())
 	if err != nil {
 		return nil, err
 	}
@@ -135,12 +136,14 @@ func apiOptions(b *baseNode, clusterID string) api.Options {
 }
 
 // newServer returns a server with the configured limits and the IP quotas of an image.
-func newServer(b *baseNode, handler protocol.Handler, versions *protocol.VersionTable, quotas *metadata.Image,
+func newServer(b *baseNode, profile protocol.Profile, handler protocol.Handler, versions *protocol.VersionTable,
+	quotas *metadata.Image,
 ) (*server.Server, error) {
 	c := b.config()
 	return server.New(server.Options{Handler: handler, Versions: versions, Now: time.Now,
-		Logger:  b.loggers.Logger(loggers.Server),
-		Metrics: b.fds.CountConnections(b.metrics.Server()), FreeDescriptor: b.fds.CloseIdle,
+		Controller: profile == protocol.Controller,
+		Logger:     b.loggers.Logger(loggers.Server),
+		Metrics:    b.fds.CountConnections(b.metrics.Server()), FreeDescriptor: b.fds.CloseIdle,
 		MaxRequestBytes: c.SocketRequestMaxBytes, TLSBufferBytes: budget.TLSBytes(c),
 		MaxQueuedBytes: budget.QueuedBytes(c), IdleTimeout: c.ConnectionsMaxIdle, MemoryLimit: b.memoryLimit,
 		Limits:          b.fds.ConnectionLimits(b.opts.Network, b.settings.Node(), quotas),

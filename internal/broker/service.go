@@ -19,6 +19,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/serve/api"
+	"tidemark/internal/serve/incident"
 	"tidemark/internal/serve/server"
 )
 
@@ -48,6 +49,7 @@ type brokerService struct {
 
 	coordinators *coordination.Coordinators
 	replicas     *replica.Manager
+	deletions    incident.DeletionLog
 
 	// Set by serve.
 	gate   *submitGate
@@ -128,6 +130,7 @@ func (s *brokerService) Follow(d *metadata.Delta, image *metadata.Image) {
 	}
 	b.settings.WarnOfFlushMs(image, d.Configs())
 	deadletter.WarnOfProblems(b.log, image, b.settings.Node(), d.Configs())
+	s.deletions.Follow(d, b.opts.Clock())
 	b.tiers.Follow(d, image)
 	if err := s.replicas.Apply(d); err != nil {
 		b.log.Error("cannot apply a metadata change to the partitions", "error", err)

@@ -75,6 +75,7 @@ func (s *brokerService) setup() survey.Setup {
 		kafka.OffsetsTopic:      int(c.OffsetsTopic.ReplicationFactor),
 		kafka.TransactionsTopic: int(c.TransactionTopic.ReplicationFactor),
 		kafka.ShareStateTopic:   int(c.ShareStateTopic.ReplicationFactor)}}
+	setup.ControllerEndpoints = s.base.listeners.ControllerEndpoints()
 	setup.DeadLetters = new(s.base.settings.Node().DeadLetterTopics())
 	for _, l := range s.base.listeners.All() {
 		if socket, ok := l.Net.Addr().(*net.TCPAddr); ok {

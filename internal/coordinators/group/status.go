@@ -21,6 +21,15 @@ type Status struct {
 	Offsets        []Committed    `json:"Offsets"` // sorted by topic and partition
 	// Shared lists the partitions for which the share coordinator stores this share group's position.
 	Shared []DescribedPartitions `json:"Shared,omitempty"`
+	// Pending lists the offsets in open transactions, oldest first. It is nil if unknown, as from an older release.
+	Pending []PendingOffset `json:"Pending"`
+}
+
+// PendingOffset is an offset in an open transaction. A consumer that starts in its partition waits for the outcome.
+type PendingOffset struct {
+	kafka.TopicPartition
+	ProducerID int64 `json:"ProducerID"`
+	CommitMs   int64 `json:"CommitMs"`
 }
 
 // MemberStatus describes a member.
@@ -73,7 +82,7 @@ func (m *StateMachine) Statuses() []Status {
 
 // Status returns one group, or false if there is neither a group nor a history with this id.
 func (m *StateMachine) Status(id string) (Status, bool) {
-	s := Status{Listed: Listed{ID: id, State: Dead.String()}}
+	s := Status{Listed: Listed{ID: id, State: Dead.String()}, Pending: m.pendingOf(id)}
 	g, h := m.groups[id], m.histories.find(id)
 	if g != nil {
 		s.Listed, s.Offsets = listingOf(id, g), m.committedBy(id)
@@ -95,6 +104,24 @@ func (m *StateMachine) committedBy(id string) (all []Committed) {
 		}
 	}
 	SortOffsets(all)
+	return all
+}
+
+func (m *StateMachine) pendingOf(id string) []PendingOffset {
+	all := []PendingOffset{}
+	if len(m.pending.open[id]) == 0 {
+		return all
+	}
+	for producer, table := range m.pending.byProducer {
+		for topic, partitions := range table[id] {
+			for partition, o := range partitions {
+				all = append(all, PendingOffset{kafka.TopicPartition{Topic: topic, Partition: partition}, producer, o.CommitMs})
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b PendingOffset) int {
+		return cmp.Or(cmp.Compare(a.CommitMs, b.CommitMs), a.Compare(b.TopicPartition))
+	})
 	return all
 }
 

@@ -47,8 +47,9 @@ type txn struct {
 	// completedMs is the time at which the outcome was decided. The Complete record carries this time.
 	completedMs int64
 	// added is Partitions as a set, or nil until Verify needs it.
-	added  map[kafka.TopicPartition]bool
-	loaded loadedState
+	added   map[kafka.TopicPartition]bool
+	loaded  loadedState
+	targets targets
 }
 
 // blocked reports whether commands for the id must wait.
@@ -116,12 +117,12 @@ func (m *StateMachine) Replay(key, value []byte) error {
 	if err != nil {
 		return fmt.Errorf("transactional id %q: %w", id, err)
 	}
-	previous := NoProducer
+	previous, written := NoProducer, targets(nil)
 	if t := m.byID[id]; t != nil {
-		previous = t.Producer
+		previous, written = t.Producer, t.targets
 	}
 	v.LastEpoch = lastEpochOf(v, previous)
-	m.byID[id] = &txn{Value: v}
+	m.byID[id] = &txn{Value: v, targets: written.with(v.Partitions)}
 	m.byID[id].loaded = loadedState{producerID: v.ID, updatedMs: v.LastUpdateMs, unchecked: true}
 	return nil
 }
@@ -167,7 +168,7 @@ func (m *StateMachine) Apply(w *Write) {
 		}
 		t.pending = true
 		if !c.removed {
-			t.Value, t.added = c.value, nil
+			t.Value, t.added, t.targets = c.value, nil, t.targets.with(c.value.Partitions)
 		}
 	}
 }

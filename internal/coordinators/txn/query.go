@@ -16,6 +16,9 @@ type Description struct {
 	// Partitions lists the transaction's partitions in Kafka's order. While markers are written, it lists only the
 	// partitions that still lack one.
 	Partitions []kafka.TopicPartition
+	// Targets lists what this and earlier transactions have written to, or is empty if that is unknown. The partition is
+	// -1 except in __consumer_offsets, where it narrows down the group.
+	Targets []kafka.TopicPartition
 }
 
 // Describe returns the state of one transactional id.
@@ -30,7 +33,7 @@ func (m *StateMachine) Describe(id string) (Description, error) {
 		return Description{}, ErrNotFound
 	}
 	return Description{Producer: t.Producer, State: t.State, TimeoutMs: t.TimeoutMs, StartMs: t.StartMs,
-		Partitions: slices.Clone(inHashOrder(t.Partitions, hashCode))}, nil
+		Partitions: slices.Clone(inHashOrder(t.Partitions, hashCode)), Targets: t.targets.list()}, nil
 }
 
 // Filter selects transactional ids for List. Filter{MinDurationMs: -1} matches all of them.

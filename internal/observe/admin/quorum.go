@@ -5,11 +5,14 @@ import (
 
 	"tidemark/internal/cluster/metadata/quorum"
 	"tidemark/internal/observe/why"
+	"tidemark/internal/serve/incident"
 )
 
 // Controller gives the port access to a node's controller role.
 type Controller struct {
 	Status func() quorum.Status
+	// Incidents returns the incidents of the controller listeners. It may be nil.
+	Incidents func() []incident.Incident
 	// HasBroker means that the node serves clients too.
 	HasBroker bool
 }

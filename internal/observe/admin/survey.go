@@ -40,6 +40,9 @@ func (p *Port) state(startedMs int64) survey.State {
 	h := p.o.Health
 	s := survey.State{StartedMs: startedMs, NotReadyReason: p.startupProblem(), Quorum: p.quorumStatus(),
 		Health: h.Verdict.Status()}
+	if c := p.controller.Load(); c != nil && c.Incidents != nil {
+		s.ControllerIncidents = c.Incidents()
+	}
 	if !h.Ready() {
 		return s
 	}

@@ -88,6 +88,8 @@ type State struct {
 	Quorum              *quorum.Status      `json:"Quorum"` // nil unless the node is a controller in a cluster
 	Disks               []Disk              `json:"Disks"`
 	Incidents           []incident.Incident `json:"Incidents"`
+	// ControllerIncidents are those of the controller listeners. An older release reports none.
+	ControllerIncidents []incident.Incident `json:"ControllerIncidents,omitempty"`
 	// GroupsMissing says why the node's coordinator has not listed all its groups, or is "".
 	GroupsMissing string `json:"GroupsMissing"`
 	// Unusable holds up to maxUnusable replicas whose logs the broker cannot use. Only their names and Offline are set.
@@ -115,6 +117,8 @@ type Setup struct {
 	InternalReplicas map[string]int `json:"InternalReplicas"`
 	// Sockets holds the bound address of each listener.
 	Sockets map[string]netip.AddrPort `json:"Sockets"`
+	// ControllerEndpoints holds the node's own controller listeners, even if they are not open.
+	ControllerEndpoints []metadata.Endpoint `json:"ControllerEndpoints,omitempty"`
 	// DeadLetters holds the broker's rules for DLQ topics. It is nil in the response of an older release.
 	DeadLetters *config.DeadLetterTopics `json:"DeadLetters"`
 }

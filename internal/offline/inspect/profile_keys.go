@@ -13,6 +13,8 @@ type KeySample struct {
 	Markers                   int64 // transaction markers
 	End                       int64 // the offset after the sample
 	Bytes                     int64
+	// CleanedTombstones counts the tombstones that have a delete horizon, and HorizonMs is the latest of those.
+	CleanedTombstones, HorizonMs int64
 }
 
 // The limits of a sample. Compression can pack many records into few bytes.
@@ -80,6 +82,9 @@ func (w *keyWalk) add(batch []byte, m record.Memory) error {
 			w.seen[crc64.Checksum(r.Key, keyHash)] = true
 			if w.Records, w.Keys = w.Records+1, int64(len(w.seen)); r.ValueSize < 0 {
 				w.Tombstones++
+				if h := it.Header(); h.HasDeleteHorizon() {
+					w.CleanedTombstones, w.HorizonMs = w.CleanedTombstones+1, max(w.HorizonMs, h.BaseTimestamp)
+				}
 			}
 		}
 	}

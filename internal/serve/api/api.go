@@ -85,6 +85,8 @@ type Options struct {
 	LookupHost func(ctx context.Context, host string) error
 	// ClientHosts returns the hosts that have reached this broker. It may be nil.
 	ClientHosts func() incident.ClientHosts
+	// Deletions holds the recently deleted topics. It may be nil.
+	Deletions *incident.DeletionLog
 	// Loggers backs the BROKER_LOGGER config resource. It may be nil.
 	Loggers Loggers
 	// Memory limits the memory for conversions to and from old message formats. If it is nil, they have no shared limit.

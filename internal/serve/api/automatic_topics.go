@@ -152,6 +152,7 @@ func (a *API) createTogether(create controller.CreateTopics, who topicCreator) b
 		return false
 	}
 	a.logNotCreated(create, result, err)
+	a.noteRecreated(result.Topics, who)
 	return true
 }
 

@@ -8,7 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/cluster/metadata/controller"
 	"tidemark/internal/coordinators/group"
+	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/security/quota"
 	"tidemark/internal/serve/incident"
@@ -26,6 +28,8 @@ func (a *API) Incidents() (open []incident.Incident) {
 			resolved = created || in.Operation != 0 && a.nowAllowed(&in) || in.Limits != a.limitsOf(&in.Subject)
 		case incident.Throttled:
 			resolved = !a.Quotas.Limiter(in.Quota, quota.Client{User: in.Principal.Name, ID: in.ClientID}).Limited()
+		case incident.Recreated:
+			resolved = a.Deletions.DeletedAt(in.Resource.Name, a.Clock()).After(in.Last)
 		case incident.NotCreated, incident.UnknownTopic:
 			resolved = a.Metadata.Image().Topic(in.Resource.Name) != nil
 		}
@@ -75,6 +79,29 @@ func (a *API) noteDenied(c *call, op auth.Operation, r auth.Resource) {
 func (a *API) noteNotCreated(topic string, err error) {
 	s := incident.Subject{Kind: incident.NotCreated, Resource: auth.Topic(topic)}
 	a.incidents.Record(s, 0, err.Error(), a.Clock())
+}
+
+// noteRecreated records the automatically created topics that had been deleted shortly before.
+func (a *API) noteRecreated(topics []controller.CreatedTopic, who topicCreator) {
+	for _, t := range topics {
+		if t.Err == nil && who.conn != nil && !a.Deletions.DeletedAt(t.Name, a.Clock()).IsZero() {
+			a.incidents.Record(incident.Subject{Kind: incident.Recreated, Principal: who.principal, ClientID: who.clientID,
+				Host: who.conn.Remote.Addr().Unmap(), Resource: auth.Topic(t.Name)}, 0, "", a.Clock())
+		}
+	}
+}
+
+// noteTargets adds the topics of a transactional id to its incident, because a request such as EndTxn names none.
+func (a *API) noteTargets(s incident.Subject) {
+	if s.Resource.Type != auth.TransactionalIDType || incident.RoleOf(s.API) != incident.Producer {
+		return
+	}
+	// The caller may be running in a callback of the coordinator.
+	go a.Transactions.Describe(s.Resource.Name, func(d txn.Description, err error) {
+		if err == nil {
+			a.incidents.SetTargets(s, d.Targets)
+		}
+	})
 }
 
 func (a *API) noteUnknownTopic(c *call, topic string) {

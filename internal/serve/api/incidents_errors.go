@@ -139,6 +139,9 @@ func (f *failures) noteRejected(c *call, kind incident.Kind, e responseError) {
 func (a *API) recordRejection(s incident.Subject, reason string) {
 	s.Limits = a.limitsOf(&s)
 	in, due := a.incidents.Record(s, 0, reason, a.Clock())
+	if due {
+		a.noteTargets(in.Subject)
+	}
 	if !due || s.Kind == incident.Routine {
 		return
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/base/locks"
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/security/quota"
 )
@@ -37,6 +38,8 @@ const (
 	Routine                        // like Rejected, but healthy clients get this error too
 	Misdirected                    // a request was meant for another broker; Offset is the leader epoch
 	Lookup                         // the client asked for a producer id, or for the brokers of Resource or of the cluster
+	Recreated                      // the client caused the automatic creation of the deleted topic in Resource
+	ControllerClient               // a client used a controller listener; Detail is its software name
 	kinds
 )
 
@@ -87,6 +90,9 @@ type Incident struct {
 	Detail string        `json:"Detail"` // the error of the last request, or the ACL that denies it
 	First  time.Time     `json:"First"`
 	Last   time.Time     `json:"Last"` // includes the last throttle time
+	// Targets lists what the transactional id in Resource writes to, or is empty if that is unknown. Partition -1 stands
+	// for a whole topic.
+	Targets []kafka.TopicPartition `json:"Targets,omitempty"`
 }
 
 // Merge adds the count and the time range of another incident.
@@ -109,6 +115,13 @@ const (
 	// lookupBurst is the time within which lookups count as one, because a single run of a tool sends several.
 	lookupBurst = 500 * time.Millisecond
 )
+
+func (k Kind) lifetime() time.Duration {
+	if k == Recreated { // no further request renews it
+		return deletionLifetime
+	}
+	return lifetime
+}
 
 // Log holds the incidents. The zero value is ready, and it is safe for concurrent use.
 type Log struct {
@@ -160,7 +173,7 @@ func (l *Log) Record(s Subject, offset int64, detail string, now time.Time) (_ I
 
 func (l *Log) count(s Subject, offset int64, now time.Time) *Incident {
 	in := l.entry(s, now)
-	pause := lifetime
+	pause := s.Kind.lifetime()
 	if s.Kind == Lookup { // earlier periodic refreshes would hide a retry loop
 		pause = time.Minute
 	}
@@ -198,7 +211,7 @@ func (l *Log) entry(s Subject, now time.Time) *Incident {
 func victim(all []Incident, now time.Time) (slot int) {
 	var ofHost, ofError, ofClient [maxPerKind]int
 	for i := range all {
-		if now.Sub(all[i].Last) > lifetime {
+		if now.Sub(all[i].Last) > all[i].Kind.lifetime() {
 			return i
 		}
 		for j := range i {
@@ -223,12 +236,28 @@ func victim(all []Incident, now time.Time) (slot int) {
 	return slot
 }
 
-// Recent returns the incidents of the last five minutes.
+// SetTargets sets the Targets of an incident, unless it has been evicted.
+func (l *Log) SetTargets(s Subject, targets []kafka.TopicPartition) {
+	l.mu[s.Kind].Lock()
+	defer l.mu[s.Kind].Unlock()
+	if i := slices.IndexFunc(l.byKind[s.Kind], func(in Incident) bool { return in.Subject == s }); i >= 0 {
+		l.byKind[s.Kind][i].Targets = targets
+	}
+}
+
+// Remove removes the incident of a subject, if there is one.
+func (l *Log) Remove(s Subject) {
+	l.mu[s.Kind].Lock()
+	defer l.mu[s.Kind].Unlock()
+	l.byKind[s.Kind] = slices.DeleteFunc(l.byKind[s.Kind], func(in Incident) bool { return in.Subject == s })
+}
+
+// Recent returns the incidents that have not expired.
 func (l *Log) Recent(now time.Time) (all []Incident) {
 	for kind := range kinds {
 		l.mu[kind].Lock()
 		all = append(all, l.byKind[kind]...)
 		l.mu[kind].Unlock()
 	}
-	return slices.DeleteFunc(all, func(in Incident) bool { return now.Sub(in.Last) > lifetime })
+	return slices.DeleteFunc(all, func(in Incident) bool { return now.Sub(in.Last) > in.Kind.lifetime() })
 }

@@ -47,13 +47,14 @@ type conn struct {
 	largeResponses     atomic.Int32 // unsent responses charged to the memory budget; changed under mu
 
 	// Only the reader uses these.
-	session    *sasl.Session // nil without SASL
-	rejected   bool          // a failed authentication was reported
-	loginTimer *time.Timer   // nil unless a TLS handshake or authentication is in progress
-	sliceEnd   time.Time     // see yieldIfBusy
-	hostDue    time.Time     // see noteHost
-	lastKey    int16         // API key of the last request
-	serial     bool          // the last request has set protocol.Request.Serial
+	session        *sasl.Session // nil without SASL
+	rejected       bool          // a failed authentication was reported
+	loginTimer     *time.Timer   // nil unless a TLS handshake or authentication is in progress
+	sliceEnd       time.Time     // see yieldIfBusy
+	hostDue        time.Time     // see noteHost
+	usesController bool          // see checkControllerClient
+	lastKey        int16         // API key of the last request
+	serial         bool          // the last request has set protocol.Request.Serial
 
 	wakeWriter await.Signal // the oldest request has a response, or the connection is ending
 	wakeReader await.Signal // there is room for another request, or the connection is ending
@@ -311,6 +312,10 @@ func (c *conn) handle(buf *buffer) (CloseReason, error) {
 	x.Request = protocol.Request{Header: header, Body: body, Conn: &c.info, Received: c.srv.opts.Now(), Owner: x}
 	c.used.Store(x.Received.UnixNano())
 	accepted := c.srv.opts.Versions.Accepts(header.Key, header.Version)
+	if err := c.checkControllerClient(&x.Request, accepted); err != nil {
+		x.FreeBody()
+		return UnsupportedVersion, withRequest(header, err)
+	}
 	if !accepted && header.Key != protocol.KeyApiVersions { // ApiVersions is answered in any version
 		x.FreeBody()
 		return UnsupportedVersion, withRequest(header, fmt.Errorf("key %d has no version %d", header.Key, header.Version))

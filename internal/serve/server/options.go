@@ -42,6 +42,8 @@ func (l *Listener) securityProtocol() string {
 type Options struct {
 	Handler  protocol.Handler
 	Versions *protocol.VersionTable
+	// Controller is set if the listeners are controller listeners.
+	Controller bool
 	// Now is the clock. It must follow the wall clock, because socket deadlines are derived from it.
 	Now func() time.Time
 	// Sleep waits until d is over or ctx ends. The default uses a timer.
