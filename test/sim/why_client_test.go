@@ -35,16 +35,17 @@ func TestWhyAsAClientFindsUnhealthyPartitions(t *testing.T) {
 		c.CreateTopic(t, "strict", map[string]string{"min.insync.replicas": "2"}, []int32{1, 2})
 		whyAsClient(t, c, "").Want(t, "internal-topic", "reached 2 of 2", "No transactional producer can start")
 		c.Broker(2).Pause(t)
-		whyAsClient(t, c, "--topic lenient").Want(t, "no-response", "groups on broker 2, which could not be reached",
+		whyAsClient(t, c, "--topic lenient").Want(t, "no-response internal-topic",
+			"groups on broker 2, which could not be reached",
 			"that affects 1 partition", `"up":1,"total":2`)
 		c.Broker(2).Kill(t)
 		time.Sleep(time.Minute)
 		whyAsClient(t, c, "").Want(t, "broker-down internal-topic", "read or write 1 partition (of single)",
 			"in sync in 1 partition (of strict)", "(of lenient) under-replicated", `"up":1,"total":2`)
-		whyAsClient(t, c, "--topic s*").Want(t, "broker-down offline-partition too-few-replicas")
+		whyAsClient(t, c, "--topic s*").Want(t, "broker-down offline-partition too-few-replicas internal-topic")
 		c.Broker(2).Start(t)
 		time.Sleep(time.Minute)
-		whyAsClient(t, c, "--topic s*,lenient").Want(t, "")
+		whyAsClient(t, c, "--topic s*,lenient").Want(t, "internal-topic")
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -33,8 +34,15 @@ func (c *checker) checkAdvertised(ctx context.Context) {
 	}
 	all := advertisementsOf(c.seed.metadata.Brokers)
 	seedID := c.identify(ctx, c.seed, all[0].nodes[0])
+	controllerPorts := sync.OnceValue(func() []int { return c.controllerPorts(ctx, seedID) })
 	problems := concurrently(all, func(a *advertisement) *problem {
 		a.route = c.follow(ctx, a.endpoint)
+		// A single node serves nothing on its controller's port, and a secured controller does not reveal its role.
+		if !a.works() && a.nodes[0] == seedID && slices.Contains(a.ips, c.seed.ip.Addr()) &&
+			slices.Contains(controllerPorts(), a.port) {
+			a.problem = controllerPort.problem("its config assigns that port to a controller listener, which does not " +
+				"serve clients.")
+		}
 		return c.explainAdvertised(a, cmp.Or(c.checkDestination(ctx, a), a.problem), seedID)
 	})
 	var unverified []int32

@@ -10,6 +10,8 @@ import (
 	"tidemark/internal/observe/why"
 )
 
+const usualControllerPort = 9093
+
 // checkBootstrap tries every bootstrap server, and chooses the first that works as the seed.
 func (c *checker) checkBootstrap(ctx context.Context) {
 	servers := c.parseBootstrap()
@@ -19,6 +21,10 @@ func (c *checker) checkBootstrap(ctx context.Context) {
 	}
 	for i, r := range routes {
 		if p := r.problem; p != nil {
+			if servers[i].port == usualControllerPort && (p.cause == portClosed || p.cause == connectionClosed) {
+				p.advice += " Port 9093 often belongs to a controller listener, on which a single Tidemark node serves " +
+					"nothing; clients need a broker's port, such as 9092."
+			}
 			// A client tries the next server after a network error, but gives up after an authentication error.
 			if c.seed != nil && !r.works() && p.step != "tls" && p.step != "sasl" {
 				p.as(why.Warning).detail += " Clients can start from " + c.seed.String() + ", possibly after a delay."

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -118,4 +119,27 @@ func (c *checker) absentInternalTopics(ctx context.Context, id int32) map[string
 		}
 	}
 	return factors
+}
+
+// controllerPorts returns the ports of the seed's controller listeners, or nil if they are unknown.
+func (c *checker) controllerPorts(ctx context.Context, seedID int32) (ports []int) {
+	if !allows(c.cluster.operations, kmsg.ACLOperationDescribeConfigs) {
+		return nil
+	}
+	described, _ := describeConfigs(ctx, c.seed, kmsg.ConfigResourceTypeBroker, []string{strconv.Itoa(int(seedID))},
+		"listeners", "controller.listener.names")
+	values := map[string][]string{}
+	for _, r := range described {
+		for _, entry := range r.Configs {
+			values[entry.Name] = strings.Fields(strings.ReplaceAll(strings.ToUpper(cli.OrNull(entry.Value)), ",", " "))
+		}
+	}
+	for _, listener := range values["listeners"] {
+		name, _, _ := strings.Cut(listener, "://")
+		port, err := strconv.Atoi(listener[strings.LastIndex(listener, ":")+1:])
+		if err == nil && slices.Contains(values["controller.listener.names"], name) {
+			ports = append(ports, port)
+		}
+	}
+	return ports
 }

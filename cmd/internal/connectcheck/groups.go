@@ -83,7 +83,7 @@ func (r *groupReader) read(ctx context.Context, only string) error {
 		}
 	}
 	for batch := range slices.Chunk(slices.Sorted(maps.Keys(r.groups)), batchSize) {
-		err = cmp.Or(err, r.fetchOffsets(ctx, batch))
+		err = cmp.Or(err, r.fetchOffsets(ctx, batch), r.findPending(ctx, batch))
 	}
 	return err
 }
@@ -190,15 +190,14 @@ func (r *groupReader) addTopology(g *group.Status, t *kmsg.StreamsGroupDescribeR
 }
 
 func (r *groupReader) fetchOffsets(ctx context.Context, ids []string) error {
-	const batched = 8 // the first version with several groups; later ones identify topics by id
-	if r.conn.version(kmsg.OffsetFetch) < batched && len(ids) > 1 {
+	if r.conn.version(kmsg.OffsetFetch) < batchedOffsetFetch && len(ids) > 1 {
 		return cmp.Or(r.fetchOffsets(ctx, ids[:1]), r.fetchOffsets(ctx, ids[1:]))
 	}
 	request := &kmsg.OffsetFetchRequest{Group: ids[0]}
 	for _, id := range ids {
 		request.Groups = append(request.Groups, kmsg.OffsetFetchRequestGroup{Group: id})
 	}
-	response, err := sendUpTo[*kmsg.OffsetFetchResponse](ctx, r.conn, request, batched)
+	response, err := sendUpTo[*kmsg.OffsetFetchResponse](ctx, r.conn, request, batchedOffsetFetch)
 	if err != nil {
 		return err
 	}

@@ -23,6 +23,7 @@ type clusterMetadata struct {
 	absent     map[string]int   // see absentInternalTopics
 	partitions map[kafka.TopicPartition]*metadata.PartitionRecord
 	led        map[int32][]kafka.TopicPartition // by leader
+	offline    map[int32][]kafka.TopicPartition // the offline replicas, by broker
 	unlisted   []int32                          // running brokers that lack the seed's listener
 	records    []metadata.Body                  // build an image of all of this
 }
@@ -37,7 +38,8 @@ func allows(operations int32, operation kmsg.ACLOperation) bool {
 // readMetadata returns the brokers even with an error, because the seed listed them when it was first reached.
 func (c *checker) readMetadata(ctx context.Context) (*clusterMetadata, error) {
 	m := &clusterMetadata{operations: unknownOperations, listed: map[int32]bool{}, topics: map[string]int32{},
-		partitions: map[kafka.TopicPartition]*metadata.PartitionRecord{}, led: map[int32][]kafka.TopicPartition{}}
+		partitions: map[kafka.TopicPartition]*metadata.PartitionRecord{}, led: map[int32][]kafka.TopicPartition{},
+		offline: map[int32][]kafka.TopicPartition{}}
 	request := kmsg.NewPtrDescribeClusterRequest()
 	request.IncludeClusterAuthorizedOperations, request.IncludeFencedBrokers = true, true
 	if r, err := send[*kmsg.DescribeClusterResponse](ctx, c.seed, request); err == nil && r.ErrorCode == 0 {
@@ -112,6 +114,9 @@ func (m *clusterMetadata) addTopic(t kmsg.MetadataResponseTopic) {
 		m.partitions[tp] = &metadata.PartitionRecord{TopicID: id, PartitionID: p.Partition, Replicas: p.Replicas, ISR: p.ISR,
 			Leader: p.Leader, LeaderEpoch: p.LeaderEpoch}
 		m.records = append(m.records, m.partitions[tp])
+		for _, id := range p.OfflineReplicas {
+			m.offline[id] = append(m.offline[id], tp)
+		}
 		if p.Leader != metadata.NoLeader {
 			m.led[p.Leader] = append(m.led[p.Leader], tp)
 		}

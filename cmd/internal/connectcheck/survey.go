@@ -45,13 +45,14 @@ func (c *checker) survey(ctx context.Context) {
 		c.cluster.absent = c.absentInternalTopics(ctx, ids[0])
 	}
 	c.checkVisibility(ctx, s)
-	c.readReassignments(ctx) // last, because a timeout closes the connection
+	c.readReassignments(ctx) // late, because a timeout closes the connection
 	var err error
 	if s.Image, err = c.cluster.image(); err != nil {
 		c.incomplete("the partitions were not examined, because the metadata is inconsistent: %v", err)
 		return
 	}
 	c.addNodes(s)
+	c.readLogDirs(ctx, s)
 	c.view.Cluster = s
 }
 
@@ -125,6 +126,7 @@ func addProgress(s, earlier *survey.Cluster) {
 	for j := range s.Groups {
 		g := &s.Groups[j]
 		before := cmp.Or(earlier.Group(g.ID), new(survey.Group))
+		datePending(&g.Status, &before.Status, earlier.AtMs)
 		if len(g.Members) > 0 && len(before.Members) > 0 && before.State != group.Stable.String() {
 			g.SinceMs = earlier.AtMs
 		}

@@ -82,7 +82,7 @@ func (c *console) findingsPanel(ctx context.Context, quick *why.Report, group st
 	findings, gaps := quick.Findings, quick.Gaps
 	d, current := c.site.diagnose(ctx, group)
 	if d.report != nil {
-		findings = append(findings, slices.DeleteFunc(slices.Clone(d.report.Findings), why.Finding.Quick)...)
+		findings = why.Merge(findings, d.report.Findings)
 		if current {
 			gaps = append(gaps, d.report.Gaps...)
 		}
@@ -91,7 +91,7 @@ func (c *console) findingsPanel(ctx context.Context, quick *why.Report, group st
 	a := newFindingsPanel(findings, gaps, func(f why.Finding) []link { return c.linksOf(f, group) })
 	if a.Pending = !current; current {
 		a.Unknown = d.err
-	} else if len(findings) > len(quick.Findings) {
+	} else if slices.ContainsFunc(findings, func(f why.Finding) bool { return !f.Quick() }) {
 		a.Age = numFmt.Span(c.now.Sub(d.ended).Milliseconds())
 	}
 	a.Clear = current && d.err == nil && len(findings)+len(gaps) == 0 && !c.lacksMetadata() &&

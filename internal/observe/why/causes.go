@@ -39,7 +39,7 @@ var causes = []cause{
 		[]rule{failedReads(false), eachNode(failedDownload)}},
 	{"acl", "Client is not authorized", Consumers, quick, []rule{eachIncident(denied)}},
 	{"open-transaction", "Open transaction is blocking consumers", Consumers, deep,
-		[]rule{eachPartition(openTransaction)}},
+		[]rule{eachPartition(openTransaction), pendingOffsets}},
 	{"record-too-large", "Batch may exceed the consumer's fetch limit", Consumers, deep,
 		[]rule{eachOffset(stuckAtLargeBatch), eachIncident(refetchesLargeBatch)}},
 	{"no-common-assignor", "Consumer has no compatible assignor", Consumers, quick,
@@ -106,52 +106,12 @@ var causes = []cause{
 
 var allCauses = slices.Concat(outages, rejections, causes)
 
-// symptomOf maps a cause to its root causes. A finding is dropped if one of those is reported for the same partition or
-// group.
-var symptomOf = map[string][]string{
-	"full-index": {"small-segments"},
-	"never-commits": {"damaged-batch", "acl", "record-too-large", "rebalance-loop", "stale-static-member",
-		"recreated-topic", "offset-deleted", "offsets-expired", "stuck-offset"},
-	"stuck-offset":     {"damaged-batch", "acl", "record-too-large", "rebalance-loop", "recreated-topic"},
-	"consumer-lag":     {"no-members", "slow-consumer"},
-	"unstable-group":   {"streams-not-ready"},
-	"no-members":       {"rebalance-loop"},
-	"evicted-member":   {"rebalance-loop", "no-members"},
-	"no-offset":        {"never-commits", "offsets-expired", "recreated-topic"},
-	"retention-waits":  {"future-timestamp", "never-rolls", "old-timestamps"},
-	"idle-members":     {"rebalance-loop", "stale-static-member"},
-	"offset-deleted":   {"recreated-topic"},
-	"offsets-expired":  {"recreated-topic"},
-	"stuck-cleaner":    {"uncompacted-offsets"},
-	"dirty-ratio":      {"uncompacted-offsets", "stuck-cleaner", "unique-keys"},
-	"obsolete-records": {"stuck-cleaner", "delayed-expiry"},
-	"never-rolls":      {"future-timestamp", "unique-keys"},
-	"future-record":    {"future-timestamp"},
-
-	"refused-consumer":     {"no-common-assignor"},
-	"remote-read-fails":    {"remote-metadata-lost"},
-	"dropped-dead-letters": {"dead-letter-topic"},
-}
-
-// findingKey identifies a finding.
-type findingKey struct {
-	cause, group, topic string
-	partition           int32
-}
-
-// asksFor reports whether a question covers a cause. A missing controller affects every group and topic, so it is
-// covered unless the question selects another area. An unavailable partition stops producers as well as consumers.
-func (q Question) asksFor(c cause, outage bool) bool {
-	return q.covers(c.area) || outage && q.Area == Cluster || q.Area == "" && c.name == "no-controller" ||
-		q.Area == Producers && (c.name == "offline-partition" || c.name == "too-few-replicas" || c.name == "internal-topic")
-}
-
-// applyRules applies the rules, and returns their findings with the most urgent first.
-func applyRules(cs *clusterState, q Question) []Finding {
+// applyRules returns the findings of all rules, in the order of the causes.
+func applyRules(cs *clusterState) []Finding {
 	var all []Finding
 	for i, c := range cs.applicableCauses() {
 		outage := i < len(outages)
-		if !q.asksFor(c, outage) || cs.depth == quick && c.depth == deep {
+		if cs.depth == quick && c.depth == deep {
 			continue
 		}
 		for _, apply := range c.rules {
@@ -165,6 +125,10 @@ func applyRules(cs *clusterState, q Question) []Finding {
 			})
 		}
 	}
+	return all
+}
+
+func sortByUrgency(all []Finding) {
 	slices.SortStableFunc(all, func(a, b Finding) int {
 		switch {
 		case a.outage && b.outage:
@@ -177,47 +141,9 @@ func applyRules(cs *clusterState, q Question) []Finding {
 		order := cmp.Or(cmp.Compare(rank(a), rank(b)), slices.Index(areas, a.Area)-slices.Index(areas, b.Area))
 		return cmp.Or(order, cmp.Compare(b.bytes, a.bytes))
 	})
-	return foldPartitions(withoutSymptoms(all))
 }
 
 func rank(f Finding) int { return slices.Index([]string{Error, Warning, Note}, f.Severity) }
-
-func withoutSymptoms(all []Finding) []Finding {
-	ranks := map[findingKey]int{}
-	for _, f := range slices.Backward(all) {
-		ranks[findingKey{f.Cause, f.Group, f.Topic, f.Partition}] = rank(f)
-	}
-	return slices.DeleteFunc(all, func(f Finding) bool {
-		for _, c := range symptomOf[f.Cause] {
-			for _, s := range []findingKey{{c, f.Group, f.Topic, f.Partition}, {c, f.Group, f.Topic, -1}, {c, f.Group, "", -1}} {
-				if r, ok := ranks[s]; ok && r <= rank(f) {
-					return true
-				}
-			}
-		}
-		return false
-	})
-}
-
-// foldPartitions merges the findings for all partitions of a topic that share a cause and a group. It drops a finding
-// about a partition if an earlier one reports the same cause for a specific group.
-func foldPartitions(all []Finding) []Finding {
-	folded, first, seen := []Finding{}, map[findingKey]int{}, map[findingKey]bool{}
-	for _, f := range all {
-		topic := findingKey{f.Cause, f.Group, f.Topic, -1}
-		switch i, again := first[topic]; {
-		case f.Partition < 0:
-			folded = append(folded, f)
-		case seen[findingKey{f.Cause, f.Group, f.Topic, f.Partition}]:
-		case again:
-			folded[i].Others++
-		default:
-			first[topic], folded = len(folded), append(folded, f)
-		}
-		seen[findingKey{f.Cause, "", f.Topic, f.Partition}] = true
-	}
-	return folded
-}
 
 func eachPartition(check func(*clusterState, *partition) *Finding) rule {
 	return func(cs *clusterState, add func(*Finding)) {
@@ -256,7 +182,7 @@ func eachTopic(check func(*clusterState, []*partition) *Finding) rule {
 func eachIncident(check func(*clusterState, *incident.Incident) *Finding) rule {
 	return func(cs *clusterState, add func(*Finding)) {
 		for i := range cs.incidents {
-			add(check(cs, &cs.incidents[i]))
+			add(cs.forIncident(check(cs, &cs.incidents[i]), &cs.incidents[i]))
 		}
 	}
 }

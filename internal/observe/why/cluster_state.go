@@ -29,9 +29,7 @@ type clusterState struct {
 	runningMs     int64
 	minDurationMs int64
 
-	q           Question
-	groupTopics map[string]bool // topics that the selected group reads
-	depth       inputLevel
+	depth inputLevel
 	replicationHealth
 	disks  []survey.Disk   // set only when diagnosing directories
 	survey *survey.Cluster // nil when diagnosing directories
@@ -108,10 +106,6 @@ type transaction struct {
 
 func (cs *clusterState) partition(topic string, index int32) *partition {
 	return cs.byName[kafka.TopicPartition{Topic: topic, Partition: index}]
-}
-
-func (cs *clusterState) selectsTopic(topic string) bool {
-	return cs.q.Matches(topic) && (cs.q.Group == "" || cs.groupTopics[topic])
 }
 
 // lastedLongEnough reports whether a state that began at sinceMs persisted for the minimum duration while the broker

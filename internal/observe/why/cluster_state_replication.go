@@ -21,7 +21,7 @@ type replicationHealth struct {
 	stalled map[kafka.TopicPartition]bool
 }
 
-// node is a surveyed node, with the selected partitions that it affects.
+// node is a surveyed node, with the partitions that it affects.
 type node struct {
 	*survey.Node
 	replicas      int // replica count over all topics
@@ -37,6 +37,20 @@ type node struct {
 // impact counts each partition once, by its worst consequence.
 type impact struct {
 	offline, belowMin, waiting, underReplicated, moving []*partitionState
+}
+
+func (i *impact) partitions() []*partitionState {
+	return slices.Concat(i.offline, i.belowMin, i.waiting, i.underReplicated, i.moving)
+}
+
+// restrictedTo returns a copy of the node that affects only some of its partitions.
+func (n *node) restrictedTo(keep partitionFilter) *node {
+	c := *n
+	for _, list := range []*[]*partitionState{&c.absent.offline, &c.absent.belowMin, &c.absent.waiting,
+		&c.absent.underReplicated, &c.absent.moving, &c.awaited, &c.behind, &c.adding} {
+		*list = slices.DeleteFunc(slices.Clone(*list), func(p *partitionState) bool { return !keep(p.TopicPartition) })
+	}
+	return &c
 }
 
 // partitionState is a partition with its state in the metadata.
@@ -65,8 +79,12 @@ func (n *node) hasLostLog(p *partitionState) bool {
 	return dir == kafka.DirLost
 }
 
+func (n *node) hasFailedDisk() bool {
+	return slices.ContainsFunc(n.Disks, func(d survey.Disk) bool { return d.Offline != "" })
+}
+
 func (n *node) hasLostDisk(p *partitionState) bool {
-	if !slices.ContainsFunc(n.Disks, func(d survey.Disk) bool { return d.Offline != "" }) {
+	if !n.hasFailedDisk() {
 		return false
 	}
 	dir, _ := p.state.Directory(n.ID)
@@ -107,7 +125,7 @@ func (g *gatherer) traceReplication() {
 		return
 	}
 	for topic := range g.image.Topics() {
-		wanted, minInSync := g.selectsTopic(topic.Name), g.storedMinInSync(topic.Name)
+		minInSync := g.storedMinInSync(topic.Name)
 		for index, state := range topic.Partitions() {
 			p := g.newPartitionState(kafka.TopicPartition{Topic: topic.Name, Partition: index}, state, minInSync)
 			for _, id := range state.Replicas {
@@ -115,10 +133,7 @@ func (g *gatherer) traceReplication() {
 				n.replicas++
 				n.largestFactor = max(n.largestFactor, len(state.Replicas)-len(state.AddingReplicas))
 			}
-			if wanted || topic.Name == kafka.OffsetsTopic && g.q.Group != "" &&
-				index == survey.OffsetsPartition(g.image, g.q.Group) {
-				g.trace(p)
-			}
+			g.trace(p)
 		}
 	}
 }
@@ -197,10 +212,3 @@ func (cs *clusterState) traceFollower(n *node, p *partitionState) {
 		}
 	}
 }
-
-// narrowed reports whether the question is restricted to a group or topics.
-func (q Question) narrowed() bool { return q.Group != "" || len(q.Topics) > 0 }
-
-// summarizesByBroker reports whether a finding about a broker replaces the findings about its partitions and its quorum
-// role.
-func (q Question) summarizesByBroker() bool { return q.covers(Cluster) && !q.narrowed() }

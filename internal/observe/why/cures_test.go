@@ -52,8 +52,9 @@ func (c cure) check(w *fixture) {
 const settleTime = 15 * time.Second
 
 var (
-	waitStep  = regexp.MustCompile(`^Wait (\d\w+),`)
-	writeStep = regexp.MustCompile(`rite one record with an unused key to partition 0`)
+	waitStep    = regexp.MustCompile(`^Wait (\d\w+),`)
+	secondRound = regexp.MustCompile(`write another such record ((1h)?\d+m) later`) // a day takes too long to simulate
+	writeStep   = regexp.MustCompile(`rite one record with an unused key to partition 0`)
 )
 
 // follow runs the commands of some advice, and performs the steps that it gives in words.
@@ -65,6 +66,9 @@ func (w *fixture) follow(advice string) {
 		}
 		switch command, ok := strings.CutPrefix(line, why.CommandIndent); {
 		case writeStep.MatchString(line):
+			w.writeAged(10, 0)
+		case secondRound.MatchString(line):
+			time.Sleep(must.Value(time.ParseDuration(secondRound.FindStringSubmatch(line)[1])))
 			w.writeAged(10, 0)
 		case !ok:
 			intro = line
@@ -133,6 +137,19 @@ func erasure(configs ...string) func(*fixture) func() bool {
 	}
 }
 
+// lateTombstone writes a tombstone after the last compaction, which is too small to trigger another.
+func lateTombstone(rolled bool, configs ...string) func(*fixture) func() bool {
+	return func(w *fixture) func() bool {
+		w.createWithTasks(append(configs, compacted, hourly, "delete.retention.ms=120000")...)
+		w.writeAged(10*kib, day)
+		w.put(0, "secret", "", 2*time.Hour)
+		if w.awaitCleaner(1); rolled {
+			w.writeAged(10, 0)
+		}
+		return w.storesSecret
+	}
+}
+
 func flood(configs ...string) func(*fixture) func() bool {
 	return func(w *fixture) func() bool {
 		w.start("log.cleaner.backoff.ms=3600000")
@@ -164,6 +181,15 @@ var cures = []cure{
 	}},
 	{"obsolete-records", "1 tombstone", func(w *fixture) func() bool {
 		w.createWithTasks(compacted, hourly, "delete.retention.ms=1000")
+		w.put(0, "secret", "", day)
+		w.writeAged(10, 0)
+		return w.storesSecret
+	}},
+	{"obsolete-records", "1 tombstone", lateTombstone(false)},
+	{"obsolete-records", "1 tombstone", lateTombstone(true)},
+	{"obsolete-records", "1 tombstone", lateTombstone(true, "min.compaction.lag.ms=43200000")},
+	{"obsolete-records", "1 tombstone", func(w *fixture) func() bool {
+		w.createWithTasks(compacted, hourly, "delete.retention.ms=300000")
 		w.put(0, "secret", "", day)
 		w.writeAged(10, 0)
 		return w.storesSecret

@@ -1,9 +1,13 @@
 // Package why diagnoses outages, stuck clients, growing disk usage and slow timestamp lookups.
 //
-// It works in two steps. First, [DiagnoseSurvey], [DiagnoseCluster], [DiagnoseClient] or [DiagnoseDirs] gathers a
-// clusterState (gather*.go). Then rules, which use no clock and no I/O, turn that state into findings (rules_*.go).
-// outages.go and causes.go list the rules, and causes.go also records which causes are symptoms of others. In a
-// cluster, each broker sends its part of the state to the node that runs the diagnosis.
+// It works in four steps:
+//
+//  1. [DiagnoseSurvey], [DiagnoseCluster], [DiagnoseClient] or [DiagnoseDirs] gathers a clusterState (gather*.go). In a
+//     cluster, each broker sends its part to the node that runs the diagnosis.
+//  2. Rules, which see neither the selection nor a clock and do no I/O, turn it into findings (rules_*.go).
+//     outages.go and causes.go list them.
+//  3. Each finding gets the groups and topics that it affects (scope.go), and its root causes (root_causes.go).
+//  4. The question's filter is applied (selection.go).
 //
 // A rule reports nothing if the facts that it needs are unknown. doc/reference/why.md links to the conditions.
 package why

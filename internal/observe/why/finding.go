@@ -5,6 +5,7 @@ import (
 
 	"tidemark/internal/human"
 	"tidemark/internal/human/printable"
+	"tidemark/internal/kafka"
 )
 
 // Area is the question that a finding answers.
@@ -53,9 +54,22 @@ type Finding struct {
 	Step    string `json:"step,omitempty"`
 	Address string `json:"address,omitempty"`
 
+	// Affects is zero in the report of an older release.
+	Affects Scope `json:"affects,omitzero"`
+
 	outage    bool  // sorts before other findings
 	bytes     int64 // disk space involved, for ordering disk findings
 	prominent bool  // the note is listed even if notes were not requested
+	listing   listing
+	mergeKey  string // of several selected findings with the same key, only the first is listed
+
+	partitions []kafka.TopicPartition // affected in addition to Partition; -1 stands for any partition of the topic
+	exactScope bool                   // Affects is not extended to other groups and topics
+	// restrict rewrites a finding about many partitions for some of them. It may be nil, and may return nil.
+	restrict func(partitionFilter) *Finding
+
+	explains []string // causes that are symptoms of this finding in its group, whatever their severity
+	roots    []int    // the indexes of the findings that explain this one
 }
 
 // Report is the answer to a question.

@@ -15,7 +15,6 @@ import (
 	"tidemark/internal/observe/survey"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/security/auth"
 	"tidemark/internal/serve/incident"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
@@ -33,6 +32,11 @@ const minSampleBytes = 2 * longScanBytes
 // partitions, so that a committed offset is never newer than the log end offset it is compared with.
 type gatherer struct {
 	clusterState
+	// q decides which logs are read and what the summary covers. The rules cannot see it.
+	q              Question
+	selectedGroups []group.Status
+	groupTopics    map[string]bool // topics that the selected group reads
+
 	fs      vfs.FS
 	memory  record.Memory
 	summary Summary
@@ -52,9 +56,9 @@ type unreadPartition struct {
 }
 
 func newGatherer(fsys vfs.FS, q Question, now time.Time) *gatherer {
-	return &gatherer{fs: fsys, cleaned: map[string]checkpoint.Offsets{}, inUse: map[string]bool{},
+	return &gatherer{q: q, fs: fsys, cleaned: map[string]checkpoint.Offsets{}, inUse: map[string]bool{},
 		clusterState: clusterState{
-			q: q, nowMs: now.UnixMilli(), minDurationMs: cmp.Or(q.MinDuration, DefaultMinDuration).Milliseconds(),
+			nowMs: now.UnixMilli(), minDurationMs: cmp.Or(q.MinDuration, DefaultMinDuration).Milliseconds(),
 			image: metadata.NewImage(), byName: map[kafka.TopicPartition]*partition{}, topics: map[string][]*partition{},
 			txns: map[int64]transaction{},
 		}}
@@ -75,6 +79,9 @@ func topicsOf(s *group.Status) map[string]bool {
 	for _, c := range s.Offsets {
 		topics[c.Topic] = true
 	}
+	for _, p := range s.Pending {
+		topics[p.Topic] = true
+	}
 	for _, r := range s.Removals {
 		topics[r.Topic] = true
 	}
@@ -86,7 +93,7 @@ func topicsOf(s *group.Status) map[string]bool {
 	return topics
 }
 
-// selectGroups drops the groups and incidents that the question does not concern.
+// selectGroups sorts the groups, and finds those that the summary covers.
 func (g *gatherer) selectGroups() {
 	if g.q.Group != "" {
 		var ids []string
@@ -95,48 +102,47 @@ func (g *gatherer) selectGroups() {
 		}
 		g.nearestGroup = didYouMean(g.q.Group, ids)
 	}
-	g.groups = slices.DeleteFunc(g.groups, func(s group.Status) bool {
+	slices.SortFunc(g.groups, func(a, b group.Status) int { return cmp.Compare(a.ID, b.ID) })
+	g.selectedGroups = slices.DeleteFunc(slices.Clone(g.groups), func(s group.Status) bool {
 		reads := len(g.q.Topics) == 0
 		for topic := range topicsOf(&s) {
 			reads = reads || g.q.Matches(topic)
 		}
 		return s.ID != g.q.Group && (g.q.Group != "" || !reads)
 	})
-	slices.SortFunc(g.groups, func(a, b group.Status) int { return cmp.Compare(a.ID, b.ID) })
-	if g.q.Group != "" && len(g.groups) > 0 {
-		g.groupTopics = topicsOf(&g.groups[0])
-		if g.groups[0].Kind == group.ShareType && g.survey == nil {
+	if g.q.Group != "" && len(g.selectedGroups) > 0 {
+		g.groupTopics = topicsOf(&g.selectedGroups[0])
+		if g.selectedGroups[0].Kind == group.ShareType && g.survey == nil {
 			g.addLimitation("Not checked: the progress of a share group. kafka-share-groups --describe shows it.")
 		}
 	}
-	if g.q.narrowed() {
-		g.incidents = slices.DeleteFunc(g.incidents, func(in incident.Incident) bool { return !g.concerns(&in) })
-	}
 }
 
-func (cs *clusterState) concerns(in *incident.Incident) bool {
-	name := in.Resource.Name
-	if in.Resource.Type == auth.GroupType {
-		return name == cs.q.Group || slices.ContainsFunc(cs.groups, func(s group.Status) bool { return s.ID == name })
+func (g *gatherer) selectsTopic(topic string) bool {
+	return g.q.Matches(topic) && (g.q.Group == "" || len(g.q.Topics) > 0 || g.groupTopics[topic])
+}
+
+// needsLog reports whether the selection includes a partition, or may depend on it as a coordinator's state.
+func (g *gatherer) needsLog(topic string, partition int32) bool {
+	if topic == kafka.OffsetsTopic && g.q.Group != "" && !g.selectsTopic(topic) {
+		own := survey.OffsetsPartition(g.image, g.q.Group)
+		return own < 0 || own == partition
 	}
-	return in.Resource.Type == auth.TopicType && cs.selectsTopic(name) ||
-		slices.ContainsFunc(cs.groups, func(s group.Status) bool { return sentBy(in, &s) })
+	return g.selectsTopic(topic) || kafka.IsInternalTopic(topic)
 }
 
 func (g *gatherer) noteOffline(topic string, partition int32, reason, advice string) {
-	if g.selectsTopic(topic) {
-		g.offline = append(g.offline, unavailablePartition{topic, partition, reason, advice})
-	}
+	g.offline = append(g.offline, unavailablePartition{topic, partition, reason, advice})
 }
 
-// positions returns the current offsets of all consumers. A member without a committed offset counts as being at 0.
+// positions returns the current offsets of the selected groups. A member without a committed offset is at 0.
 func (g *gatherer) positions() map[kafka.TopicPartition][]int64 {
 	all := map[kafka.TopicPartition][]int64{}
 	add := func(topic string, partition int32, offset int64) {
 		tp := kafka.TopicPartition{Topic: topic, Partition: partition}
 		all[tp] = append(all[tp], offset)
 	}
-	for _, s := range g.groups {
+	for _, s := range g.selectedGroups {
 		for _, c := range s.Offsets {
 			add(c.Topic, c.Partition, c.Offset)
 		}
@@ -174,17 +180,25 @@ func (g *gatherer) readPartitions(ctx context.Context, all []unreadPartition,
 	for _, c := range all {
 		g.storedTopics = append(g.storedTopics, c.Topic)
 	}
-	all = slices.DeleteFunc(all, func(c unreadPartition) bool { return !g.selectsTopic(c.Topic) })
+	all = slices.DeleteFunc(all, func(c unreadPartition) bool { return !g.needsLog(c.Topic, c.Partition) })
+	var left int64 // the selected partitions that are still to be read
 	for i := range all {
-		all[i].bytes = g.sizeOf(&all[i])
+		if all[i].bytes = g.sizeOf(&all[i]); g.selectsTopic(all[i].Topic) {
+			left++
+		}
 	}
 	slices.SortFunc(all, func(a, b unreadPartition) int { return cmp.Compare(a.bytes, b.bytes) })
 	for i, c := range all {
 		tp := kafka.TopicPartition{Topic: c.Topic, Partition: c.Partition}
+		sampleBytes := int64(minSampleBytes)
+		if g.selectsTopic(c.Topic) {
+			sampleBytes = max(sampleBytes, (budget-g.summary.BytesRead)/left)
+			left--
+		}
 		profile, err := inspect.ReadProfile(ctx, g.fs, c.Target, inspect.ProfileOptions{
 			Config: c.known.config, Log: c.log, Memory: g.memory, InUse: g.inUse[c.LogDir], NowMs: g.nowMs,
 			WrittenMs: g.runningMs, Offsets: positions[tp],
-			SampleBytes: max(minSampleBytes, (budget-g.summary.BytesRead)/int64(len(all)-i))})
+			SampleBytes: sampleBytes})
 		switch {
 		case ctx.Err() != nil:
 			g.noteUnexamined("timed out with %s left; narrow the check with --topic or --group",
@@ -209,8 +223,10 @@ func (g *gatherer) readPartitions(ctx context.Context, all []unreadPartition,
 			for _, s := range p.Samples {
 				sampled += s.Bytes
 			}
-			g.summary.BytesRead += min(sampled, p.SizeBytes) // the samples of a small log overlap
-			g.summary.Bytes += p.SizeBytes
+			if g.selectsTopic(c.Topic) {
+				g.summary.BytesRead += min(sampled, p.SizeBytes) // the samples of a small log overlap
+				g.summary.Bytes += p.SizeBytes
+			}
 			g.addPartition(p)
 			done(p.SizeBytes)
 		}
@@ -226,7 +242,9 @@ func (g *gatherer) addPartition(p *partition) {
 	tp := p.TopicPartition
 	p.tiered = survey.IsTiered(g.image, p.Topic)
 	g.partitions, g.topics[p.Topic], g.byName[tp] = append(g.partitions, p), append(g.topics[p.Topic], p), p
-	g.bytes += p.SizeBytes
+	if g.selectsTopic(p.Topic) {
+		g.bytes += p.SizeBytes
+	}
 }
 
 // readLogDir reads the cleaner's checkpoint and measures the leftover directories.
@@ -259,11 +277,17 @@ func (g *gatherer) readLogDir(dir string, inUse bool) {
 
 func (g *gatherer) openProducers() (ids []int64) {
 	for _, p := range g.partitions {
-		if p.OpenTxn != nil && !slices.Contains(ids, p.OpenTxn.ProducerID) {
+		if p.OpenTxn != nil {
 			ids = append(ids, p.OpenTxn.ProducerID)
 		}
 	}
-	return ids
+	for i := range g.groups {
+		for _, p := range g.groups[i].Pending {
+			ids = append(ids, p.ProducerID)
+		}
+	}
+	slices.Sort(ids) // txn.Filter requires it
+	return slices.Compact(ids)
 }
 
 func (g *gatherer) buildReport() *Report {
@@ -271,7 +295,12 @@ func (g *gatherer) buildReport() *Report {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	r := &Report{Summary: g.summary}
-	if r.Type, r.Partitions = "summary", len(g.partitions); g.survey != nil && r.Partitions == 0 {
+	for _, p := range g.partitions {
+		if g.selectsTopic(p.Topic) {
+			r.Partitions++
+		}
+	}
+	if r.Type = "summary"; g.survey != nil && r.Partitions == 0 {
 		for tp := range g.survey.Partitions {
 			if g.selectsTopic(tp.Topic) {
 				r.Partitions++
@@ -281,21 +310,17 @@ func (g *gatherer) buildReport() *Report {
 	if r.Quorum = g.describeQuorum(g.q); g.q.Area == Controllers && g.quorum == nil {
 		r.Limits = append(r.Limits, "Only a running controller of a cluster knows the state of the quorum.")
 	}
-	for _, s := range g.groups {
+	for _, s := range g.selectedGroups {
 		if s.State != group.Dead.String() {
 			r.Groups++
 		}
 	}
-	r.Findings = slices.DeleteFunc(applyRules(&g.clusterState, g.q), func(f Finding) bool {
-		return f.Topic != "" && !g.q.Matches(f.Topic)
-	})
+	r.Findings, r.HiddenErrors = diagnose(&g.clusterState, g.q)
 	if g.survey != nil && !g.readOnly {
 		total, down := g.survey.CountBrokers()
 		r.Brokers = BrokerCount{Up: total - len(down), Total: total}
 	}
 	g.listUnexamined(r)
-	all := len(r.Findings)
-	r.Findings, r.States = g.filterNotes(r.Findings, g.q), g.states(g.q)
-	r.HiddenNotes = all - len(r.Findings)
+	r.States = g.states(g.q)
 	return r
 }

@@ -27,6 +27,9 @@ type ClientView struct {
 func DiagnoseClient(v ClientView, q Question) (*Report, error) {
 	r := &Report{Summary: v.Summary}
 	found := new(clusterState).filterNotes(slices.Clone(v.Findings), Question{Notes: q.Notes || q.Area == Cluster})
+	for i := range found {
+		found[i].Affects = wholeCluster
+	}
 	if r.Type = "summary"; v.Cluster != nil {
 		g := newClientGatherer(&v, q)
 		var err error
@@ -34,7 +37,7 @@ func DiagnoseClient(v ClientView, q Question) (*Report, error) {
 			return nil, err
 		} else if err != nil {
 			g.noteUnexamined("%v", err)
-			r = g.buildReport()
+			r = g.hideNotes(g.buildReport())
 		}
 		r.Partitions = 0 // their replication is checked even if their offsets are unknown
 		for topic := range g.image.Topics() {
@@ -44,7 +47,7 @@ func DiagnoseClient(v ClientView, q Question) (*Report, error) {
 		}
 		r.Brokers.Up, r.Brokers.Total = r.Brokers.Up-v.Unreached, r.Brokers.Total+len(g.unlisted)
 		// Brokers silently omit the offsets of hidden topics. If a group exists without __consumer_offsets, there are some.
-		if q.Group != "" && len(g.groups) > 0 && g.image.Topic(kafka.OffsetsTopic) == nil {
+		if q.Group != "" && len(g.selectedGroups) > 0 && g.image.Topic(kafka.OffsetsTopic) == nil {
 			r.States[0].Sentence += " This covers only the topics that this user may describe."
 		}
 	}
@@ -59,22 +62,22 @@ func newClientGatherer(v *ClientView, q Question) *gatherer {
 	g := newSurveyGatherer(v.Cluster, q)
 	g.depth, g.summary, g.client = quick, v.Summary, v
 	g.addLimitation("Not checked: topics and groups that this user may not describe, and what only the brokers know: " +
-		"disks, logs, controllers, rejected requests and past rebalances. For those, use --admin or DIR.")
+		"disk usage, logs, controllers, rejected requests and past rebalances. For those, use --admin or DIR.")
 	return g
 }
 
 // describeForClient completes the state of a topic without sizes and timestamps.
-func (cs *clusterState) describeForClient(name string, all []*survey.Partition) string {
+func (g *gatherer) describeForClient(name string, all []*survey.Partition) string {
 	var offsets int64
 	for _, p := range all {
 		offsets += p.End - p.Start
 	}
 	text := " and holds " + numFmt.Count(offsets, "offset") + ". "
 	if slices.ContainsFunc(all, func(p *survey.Partition) bool { return p.End > 0 }) {
-		text += cs.describeEmpty(all)
+		text += g.describeEmpty(all)
 	}
 	if all[0].MinInSync > 0 { // otherwise the user may not describe the configs
-		text += cs.describeRetention(name, all[0].Retention)
+		text += g.describeRetention(name, all[0].Retention)
 	}
-	return text + cs.describeReaders(name) + cs.missingReaders()
+	return text + g.describeReaders(name) + g.missingReaders()
 }

@@ -20,6 +20,8 @@ func DiagnoseCluster(ctx context.Context, d *noderpc.Mux, c *survey.Cluster, q Q
 	g := newSurveyGatherer(c, q)
 	if q.Area != Cluster && q.Area != Controllers && q.Area != Producers {
 		g.askBrokers(ctx, d)
+	} else {
+		g.depth = quick
 	}
 	g.noteMissingGroups()
 	g.summary.Largest = g.describeLargest()
@@ -132,7 +134,7 @@ func (g *gatherer) noteMissingGroups() {
 				n.GroupsMissing, kafka.OffsetsTopic)
 		}
 	}
-	if g.q.Group == "" || len(g.groups) > 0 || g.readOnly || g.image.Topic(kafka.OffsetsTopic) == nil {
+	if g.q.Group == "" || len(g.selectedGroups) > 0 || g.readOnly || g.image.Topic(kafka.OffsetsTopic) == nil {
 		return
 	}
 	switch n := g.byID[g.survey.CoordinatorOf(g.q.Group)]; {
@@ -148,26 +150,27 @@ func (g *gatherer) noteMissingGroups() {
 
 // listUnexamined lists the nodes that did not respond. Such a node counts as a gap only if it may be in service and no
 // finding mentions it.
-func (cs *clusterState) listUnexamined(r *Report) {
+func (g *gatherer) listUnexamined(r *Report) {
 	named := map[int32]bool{}
+	selected := func(p *partitionState) bool { return g.selectsTopic(p.Topic) }
 	for _, one := range r.Findings {
 		for _, id := range one.Nodes {
 			named[id] = true
 		}
 	}
-	for _, n := range cs.nodes {
+	for _, n := range g.nodes {
 		switch {
 		case n.Health.Stalled():
 			r.Limits = append(r.Limits, printableLine("Not examined: node %d, because %s.", n.ID, n.Health.Problem.Describe()))
 		case n.Err == nil && (n.Broker == nil || len(n.Disks) > 0 || n.NotReadyReason == ""):
-			if cs.client == nil && n.Broker != nil && !n.ClientHosts.Complete && cs.q.covers(Cluster) && !cs.q.narrowed() {
+			if g.client == nil && n.Broker != nil && !n.ClientHosts.Complete && g.q.covers(Cluster) && !g.q.narrowed() {
 				r.Limits = append(r.Limits, printableLine("Not checked: whether clients reach broker %d, which has too many "+
 					"client hosts or runs an older release.", n.ID))
 			}
 		case n.Err == nil:
 			r.Limits = append(r.Limits, printableLine("Not examined: broker %d, which is not ready.", n.ID))
-		case n.Unresponsive() && n.Broker != nil && !n.Broker.Fenced && !named[n.ID] && cs.q.Area != Controllers &&
-			(!cs.q.narrowed() || !n.absent.empty()):
+		case n.Unresponsive() && n.Broker != nil && !n.Broker.Fenced && !named[n.ID] && g.q.Area != Controllers &&
+			(!g.q.narrowed() || slices.ContainsFunc(n.absent.partitions(), selected)):
 			r.Gaps = append(r.Gaps, printableLine("broker %d was not examined: %v", n.ID, n.Err))
 		default:
 			r.Limits = append(r.Limits, printableLine("Not examined: node %d, because %v.", n.ID, n.Err))

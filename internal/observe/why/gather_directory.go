@@ -236,7 +236,7 @@ func (g *diskGatherer) limitToNode() {
 	g.addLimitation("A directory holds only one broker's groups and replicas; query a running node to check the whole " +
 		"cluster.")
 	unchecked := 0
-	for _, s := range g.groups {
+	for _, s := range g.selectedGroups {
 		for _, c := range s.Offsets {
 			if g.selectsTopic(c.Topic) && g.partition(c.Topic, c.Partition) == nil {
 				unchecked++
@@ -258,9 +258,9 @@ func (g *diskGatherer) measureDisks(dirs []string) {
 			continue
 		}
 		d := survey.Disk{Path: dir, TotalBytes: total, FreeBytes: free, TopicBytes: map[string]int64{}}
-		for _, p := range g.partitions {
-			if filepath.Dir(p.dir) == filepath.Clean(dir) {
-				d.TopicBytes[p.Topic] += p.SizeBytes
+		for _, t := range g.disk.Targets {
+			if t.State == layout.Live && !t.IsMetadata() && filepath.Dir(t.Dir) == filepath.Clean(dir) {
+				d.TopicBytes[t.Topic] += target.SizeBytes(g.fs, []target.Target{t})
 			}
 		}
 		g.disks = append(g.disks, d)

@@ -2,7 +2,6 @@ package why
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -15,7 +14,7 @@ import (
 func DiagnoseSurvey(c *survey.Cluster, q Question) *Report {
 	g := newSurveyGatherer(c, q)
 	g.depth = quick
-	return g.buildReport()
+	return g.hideNotes(g.buildReport())
 }
 
 // newSurveyGatherer returns a gatherer that holds the facts of a survey.
@@ -34,7 +33,6 @@ func newSurveyGatherer(c *survey.Cluster, q Question) *gatherer {
 	g.mergeIncidents()
 	g.selectGroups()
 	g.traceReplication()
-	g.noteUnusable()
 	return g
 }
 
@@ -58,19 +56,6 @@ func (g *gatherer) mergeIncidents() {
 			} else if cmp.Or(cmp.Compare(in.Wait, g.incidents[i].Wait), in.Last.Compare(g.incidents[i].Last)) > 0 {
 				g.incidents[i] = in
 			}
-		}
-	}
-}
-
-// noteUnusable records offline replicas, unless the finding about a failed log directory covers them.
-func (g *gatherer) noteUnusable() {
-	for _, n := range g.nodes {
-		if g.q.summarizesByBroker() && slices.ContainsFunc(n.Disks, func(d survey.Disk) bool { return d.Offline != "" }) {
-			continue
-		}
-		for _, p := range n.Unusable {
-			g.noteOffline(p.Topic, p.Partition, fmt.Sprintf("broker %d cannot use its log (%s)", n.ID, p.Offline),
-				"Repair or mount the disk; the broker's log and /ready show the error.")
 		}
 	}
 }

@@ -3,26 +3,45 @@ package why
 import (
 	"fmt"
 	"slices"
+
+	"tidemark/internal/kafka"
 )
 
 // report applies the rules to what was gathered, and checks that the names in the question exist. The error wraps
 // [ErrNotFound].
 func (g *gatherer) report() (*Report, error) {
-	r, unmatched := g.buildReport(), g.unmatchedTopics()
+	r := g.buildReport()
+	if len(r.Gaps) > 0 { // a name may be in the part that was not examined
+		return g.hideNotes(r), nil
+	}
+	explainsGroup := func(f Finding) bool {
+		return f.Group == g.q.Group || f.Cause == "no-controller" ||
+			f.Cause == "internal-topic" && slices.Contains(f.Affects.Topics, kafka.OffsetsTopic)
+	}
+	unmatched := slices.DeleteFunc(g.unmatchedTopics(), func(pattern string) bool {
+		return slices.ContainsFunc(r.Findings, func(f Finding) bool {
+			return f.Cause == "no-controller" ||
+				slices.ContainsFunc(f.Affects.Topics, func(topic string) bool { return matchesTopic(pattern, topic) })
+		})
+	})
+	var err error
 	switch {
-	case len(r.Gaps) > 0: // a name may be in the part that was not examined
-	case len(r.Findings)+r.HiddenNotes == 0 && g.q.Group != "" && len(g.groups) == 0:
-		return nil, fmt.Errorf("there is no group %q%s: %w", g.q.Group, g.here()+g.nearestGroup, ErrNotFound)
+	case g.q.Group != "" && len(g.selectedGroups) == 0 && !slices.ContainsFunc(r.Findings, explainsGroup):
+		err = fmt.Errorf("there is no group %q%s: %w", g.q.Group, g.here()+g.nearestGroup, ErrNotFound)
 	case len(unmatched) < len(g.q.Topics):
 		for _, pattern := range unmatched {
-			if !slices.ContainsFunc(r.Findings, func(f Finding) bool { return matchesTopic(pattern, f.Topic) }) {
-				r.Gaps = append(r.Gaps, printableLine("%v", g.noSuchTopic(pattern)))
-			}
+			r.Gaps = append(r.Gaps, printableLine("%v", g.noSuchTopic(pattern)))
 		}
-	case len(r.Findings)+r.HiddenNotes == 0 && len(unmatched) > 0:
-		return nil, g.noSuchTopic(unmatched...)
+	case len(unmatched) > 0:
+		err = g.noSuchTopic(unmatched...)
 	}
-	return r, nil
+	if err != nil {
+		if !slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Severity != Note }) {
+			return nil, err
+		}
+		r.Gaps = append(r.Gaps, printableLine("%v", err)) // a problem of the whole cluster may be the reason
+	}
+	return g.hideNotes(r), nil
 }
 
 // unmatchedTopics returns the patterns of the question that select no topic.

@@ -28,3 +28,11 @@ func (f *Finding) asNote() *Finding {
 	f.Severity = Note
 	return f
 }
+
+// hideNotes replaces the notes that the question does not ask for with their count.
+func (g *gatherer) hideNotes(r *Report) *Report {
+	all := len(r.Findings)
+	r.Findings = g.filterNotes(r.Findings, g.q)
+	r.HiddenNotes = all - len(r.Findings)
+	return r
+}

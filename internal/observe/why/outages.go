@@ -42,12 +42,12 @@ var outages = []cause{
 	{"internal-topic", "Internal topic could not be created", Consumers, quick, []rule{surveyRule(internalTopics)}},
 	{"advertised-address", "Clients may not reach an advertised address", Cluster, quick,
 		[]rule{eachEndpoint(sharedAddress), eachEndpoint(inconsistentListener), eachEndpoint(portOfOtherListener),
-			misdirectedRequests, unreachedBrokers, eachNode(advertisedAddress)}},
+			eachEndpoint(advertisedController), misdirectedRequests, unreachedBrokers, eachNode(advertisedAddress)}},
 	{"expired-certificate", "Certificate has expired", Cluster, quick, []rule{eachEndpoint(expiredCertificate)}},
 	{"certificate-name", "Certificate lacks the advertised host", Cluster, quick, []rule{eachEndpoint(certificateName)}},
-	{"single-replica", "Topics have only one replica", Cluster, quick, []rule{surveyRule(singleReplicas)}},
+	{"single-replica", "Topics have only one replica", Cluster, quick, []rule{acrossTopics(singleReplicas)}},
 	{"min-isr-above-replicas", "Minimum ISR exceeds the replication factor", Cluster, quick,
-		[]rule{surveyRule(minInSyncAboveReplicas)}},
+		[]rule{acrossTopics(minInSyncAboveReplicas)}},
 	{"two-voters", "Quorum of two voters tolerates no failure", Controllers, quick, []rule{quorumRule(twoVoters)}},
 	{"empty-broker", "Broker holds no replicas", Cluster, quick, []rule{eachNode(emptyBroker)}},
 }
@@ -57,6 +57,8 @@ var rejections = []cause{
 	{"refused-write", "Writes were rejected", Producers, quick, []rule{rejectedRequests(incident.Producer)}},
 	{"write-acl", "Producer is not authorized", Producers, quick, []rule{eachIncident(writeDenied)}},
 	{"missing-topic", "Topic does not exist", Producers, quick, []rule{missingTopics}},
+	{"auto-recreated-topic", "Deleted topic was created again automatically", Cluster, quick, []rule{recreatedTopics}},
+	{"controller-listener", "Client connects to a controller listener", Cluster, quick, []rule{controllerClients}},
 	{"refused-connection", "Connections were rejected", Cluster, quick, []rule{rejectedConnections}},
 	{"refused-consumer", "Consumer requests were rejected", Consumers, quick, []rule{rejectedRequests(incident.Consumer)}},
 	{"refused-request", "Requests were rejected", Cluster, quick, []rule{rejectedRequests(incident.Other)}},
@@ -74,10 +76,18 @@ func surveyRule(check rule) rule {
 func eachNode(check func(*clusterState, *node) *Finding) rule {
 	return func(cs *clusterState, add func(*Finding)) {
 		for _, n := range cs.nodes {
-			if one := check(cs, n); one != nil {
-				one.Nodes = []int32{n.ID}
-				add(one)
-			}
+			add(cs.checkNode(n, check))
 		}
 	}
+}
+
+func (cs *clusterState) checkNode(n *node, check func(*clusterState, *node) *Finding) *Finding {
+	one := check(cs, n)
+	if one == nil {
+		return nil
+	}
+	if len(one.partitions) > 0 {
+		one.restrict = func(keep partitionFilter) *Finding { return check(cs, n.restrictedTo(keep)) }
+	}
+	return one.forNodes(n.ID)
 }

@@ -80,7 +80,7 @@ func matchesTopic(pattern, topic string) bool {
 func (q Question) ConcernsControllers() bool { return q.covers(Controllers) }
 
 func (q Question) covers(a Area) bool {
-	if q.Area == "" && a == Controllers { // quorum findings would suppress ErrNotFound for a group or topic
+	if q.Area == "" && a == Controllers { // a degraded quorum affects no group or topic
 		return !q.narrowed()
 	}
 	return q.Area == a || q.Area == "" && (q.Group == "" || a == Consumers || a == Cluster)

@@ -22,15 +22,17 @@ func denied(cs *clusterState, in *incident.Incident) *Finding {
 }
 
 func writeDenied(cs *clusterState, in *incident.Incident) *Finding {
-	// A producer with no permissions already fails at the Metadata request. If the question also covers consumers, the
-	// denied rule reports that instead.
+	// A producer with no permissions already fails at the Metadata request. The denied rule reports that too.
 	atMetadata := in.Kind == incident.Denied && in.Operation == auth.Describe && in.Resource.Type == auth.TopicType
-	if in.Kind != incident.WriteDenied && (!atMetadata || cs.q.covers(Consumers)) {
+	if in.Kind != incident.WriteDenied && !atMetadata {
 		return nil
 	}
 	one := cs.denial(in)
 	if in.Resource.Type == auth.TopicType {
 		one.Topic = in.Resource.Name
+	}
+	if atMetadata {
+		one.listing = inOwnArea
 	}
 	return one
 }

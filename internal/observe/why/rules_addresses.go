@@ -62,19 +62,19 @@ func (n *node) reachedBy(in *incident.Incident) bool {
 
 // unreachedBrokers reports the clients that look up a broker and never use it, with one finding for each listener.
 func unreachedBrokers(cs *clusterState, add func(*Finding)) {
-	var findings []*Finding
-	at := map[string]int{}
+	var others []*Finding
 	for _, c := range cs.lookupSeries() {
-		one := cs.unreached(c)
-		switch i, again := at[c.Listener]; {
-		case one == nil:
-		case !again:
-			at[c.Listener], findings = len(findings), append(findings, one)
-		case rank(*one) < rank(*findings[i]) || one.prominent && findings[i].Severity == Note && !findings[i].prominent:
-			findings[i] = one
+		one := cs.forIncident(cs.unreached(c), &c.Incident)
+		if one == nil {
+			continue
+		}
+		if one.mergeKey = "listener " + c.Listener; one.Severity != Note || one.prominent {
+			add(one.forCluster()) // a lookup is recorded under only one of its topics
+		} else {
+			others = append(others, one)
 		}
 	}
-	for _, one := range findings {
+	for _, one := range others {
 		add(one)
 	}
 }
@@ -150,7 +150,7 @@ func misdirectedRequests(cs *clusterState, add func(*Finding)) {
 	reported := map[metadata.Endpoint]bool{}
 	for _, n := range cs.nodes {
 		for _, in := range n.Incidents {
-			if in.Kind != incident.Misdirected || !in.Stuck() || !cs.ongoing(&in) || cs.q.narrowed() && !cs.concerns(&in) {
+			if in.Kind != incident.Misdirected || !in.Stuck() || !cs.ongoing(&in) {
 				continue
 			}
 			p := in.Target(cs.image)
@@ -168,7 +168,7 @@ func misdirectedRequests(cs *clusterState, add func(*Finding)) {
 				cs.describeFrequency(&incidentGroup{Incident: in}), p.Leader, e.Address(), e.Name, n.ID).
 				advise("Give each broker an address in advertised.listeners that leads only to it, and check DNS, port " +
 					"mappings and load balancers. If they are correct, the client is not refreshing its metadata: restart it.").
-				forResource(in.Resource).forNodes(p.Leader))
+				forResource(in.Resource).forNodes(p.Leader).forCluster())
 		}
 	}
 }

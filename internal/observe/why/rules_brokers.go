@@ -77,7 +77,7 @@ func (cs *clusterState) consequences(i *impact) (text string) {
 
 // quorumImpact returns the sentences that replace a separate missing-voter finding for a combined node, or "".
 func (cs *clusterState) quorumImpact(n *node) string {
-	if cs.quorum == nil || !cs.q.summarizesByBroker() || !slices.Contains(cs.quorum.Missing(), n.ID) {
+	if cs.quorum == nil || !slices.Contains(cs.quorum.Missing(), n.ID) {
 		return ""
 	}
 	return " It is also a quorum voter. " + describeFaultTolerance(cs.quorum)
@@ -103,7 +103,7 @@ func (cs *clusterState) mayBeAlive(n *node) bool {
 
 func brokerDown(cs *clusterState, n *node) *Finding {
 	switch {
-	case n.Err == nil || n.Health.Aside || n.Broker == nil || !n.Broker.Fenced || cs.q.narrowed() && n.absent.empty():
+	case n.Err == nil || n.Health.Aside || n.Broker == nil || !n.Broker.Fenced:
 		return nil
 	case n.replicas == 0 && cs.quorumImpact(n) == "":
 		return newFinding(Note, "Broker %d (%s) is out of service, but holds no replicas.", n.ID, n.addresses()).
@@ -112,11 +112,11 @@ func brokerDown(cs *clusterState, n *node) *Finding {
 	}
 	return newFinding(errorIf(n.absent.stopsClients()), "Broker %d (%s) is down or unreachable, and the controller has "+
 		"fenced it.%s%s", n.ID, n.addresses(), cs.consequences(&n.absent), cs.quorumImpact(n)).
-		advise(startAdvice).recommend(cs.lostBrokerAdvice(n)...)
+		advise(startAdvice).recommend(cs.lostBrokerAdvice(n)...).forPartitions(n.absent.partitions())
 }
 
 func brokerUnreachable(cs *clusterState, n *node) *Finding {
-	if !n.Unresponsive() || n.Health.Aside || n.Broker == nil || n.Broker.Fenced || cs.q.narrowed() && n.absent.empty() {
+	if !n.Unresponsive() || n.Health.Aside || n.Broker == nil || n.Broker.Fenced {
 		return nil
 	}
 	advice := "Check that the broker is running and is not frozen. The controller fences a dead broker after " +
@@ -136,12 +136,11 @@ func brokerUnreachable(cs *clusterState, n *node) *Finding {
 	return newFinding(errorIf(!cs.mayBeAlive(n) && n.absent.stopsClients()), "Broker %d (%s) does not respond to node %d "+
 		"(%v), and is not fenced.%s%s%s", n.ID, n.addresses(), cs.survey.Self, n.Err, caveat, cs.consequences(&n.absent),
 		cs.quorumImpact(n)).
-		advise("%s", advice)
+		advise("%s", advice).forPartitions(n.absent.partitions())
 }
 
 func notReady(cs *clusterState, n *node) *Finding {
-	if n.Err != nil || n.Health.NotReadyReason() != "" || n.NotReadyReason == "" && !n.outOfService() ||
-		cs.q.narrowed() && n.absent.empty() {
+	if n.Err != nil || n.Health.NotReadyReason() != "" || n.NotReadyReason == "" && !n.outOfService() {
 		return nil
 	}
 	advice := "Wait if it is starting or stopping; its /ready shows the progress, and its log shows what it is " +
@@ -156,7 +155,8 @@ func notReady(cs *clusterState, n *node) *Finding {
 		reason += ", and no controller has responded to it for " + numFmt.Span(n.ControllerSilenceMs)
 	}
 	return newFinding(errorIf(n.absent.stopsClients()), "Node %d has been running for %s, but is not ready: %s.%s", n.ID,
-		numFmt.Span(cs.nowMs-n.StartedMs), reason, cs.consequences(&n.absent)).advise("%s", advice)
+		numFmt.Span(cs.nowMs-n.StartedMs), reason, cs.consequences(&n.absent)).advise("%s", advice).
+		forPartitions(n.absent.partitions())
 }
 
 func offlineDirectory(cs *clusterState, n *node) *Finding {
@@ -166,7 +166,7 @@ func offlineDirectory(cs *clusterState, n *node) *Finding {
 			failed = append(failed, fmt.Sprintf("%s (%s)", d.Path, d.Offline))
 		}
 	}
-	if len(failed) == 0 || cs.q.narrowed() && n.absent.empty() {
+	if len(failed) == 0 {
 		return nil
 	}
 	effect := ""
@@ -175,14 +175,16 @@ func offlineDirectory(cs *clusterState, n *node) *Finding {
 	}
 	return newFinding(errorIf(n.absent.stopsClients()), "Broker %d cannot use its log directory %s.%s", n.ID,
 		shortList(failed),
-		effect).recommend(suggest("Repair or mount the disk, and restart the broker. A replacement disk recovers only the "+
-		"partitions that have a replica elsewhere. Format it with the cluster.id from meta.properties and the broker's "+
-		"config file:", shell.Tidemark("kafka-storage format --ignore-formatted --cluster-id ID --config FILE")))
+		effect).recommend(suggest("Repair or mount the disk, or free space if it is full, and restart the broker. "+
+		"A replacement disk recovers only the partitions that have a replica elsewhere. "+
+		"Format it with the cluster.id from meta.properties and the broker's "+
+		"config file:", shell.Tidemark("kafka-storage format --ignore-formatted --cluster-id ID --config FILE"))).
+		forPartitions(n.absent.partitions())
 }
 
 func duplicateNodeIDs(cs *clusterState, add func(*Finding)) {
 	active := cs.survey.ActiveController()
-	if active == nil || active.Quorum == nil || cs.q.narrowed() {
+	if active == nil || active.Quorum == nil {
 		return
 	}
 	for _, other := range active.Quorum.DuplicateIDs {
@@ -253,7 +255,7 @@ func noControllerResponds(cs *clusterState, add func(*Finding)) {
 
 func controllerUnreachable(cs *clusterState, n *node) *Finding {
 	active := cs.survey.ActiveController()
-	if n.ControllerSilenceMs == 0 || active == nil || n.outOfService() || cs.q.narrowed() {
+	if n.ControllerSilenceMs == 0 || active == nil || n.outOfService() {
 		return nil
 	}
 	return newFinding(Error, "Broker %d has had no response from the active controller, node %d, for %s, so it loses its "+
@@ -264,7 +266,7 @@ func controllerUnreachable(cs *clusterState, n *node) *Finding {
 const controllerPathAdvice = "Check the network between them, and the controller addresses in the broker's config; " +
 	"its log has the error."
 
-// missingVoters reports unresponsive voters, except those that a finding about a broker already covers.
+// missingVoters reports unresponsive voters. Those that a finding about a broker covers get a separate finding.
 func missingVoters(cs *clusterState, add func(*Finding)) {
 	var ids []int32
 	self, left := int32(0), ""
@@ -273,14 +275,21 @@ func missingVoters(cs *clusterState, add func(*Finding)) {
 	} else if cs.survey != nil && !cs.lacksController() {
 		ids, self = cs.voters((*node).Unresponsive), cs.survey.Self
 	}
-	ids = slices.DeleteFunc(ids, func(id int32) bool {
+	var byListing [asDetail + 1][]int32
+	for _, id := range ids {
 		n := cs.byID[id]
 		running, _ := cs.voterFailure(id)
-		return !running && cs.q.summarizesByBroker() && n != nil && n.Broker != nil && n.Unresponsive()
-	})
-	if len(ids) == 0 {
-		return
+		l := detailIf(!running && n != nil && n.Broker != nil && n.Unresponsive())
+		byListing[l] = append(byListing[l], id)
 	}
+	for l, ids := range byListing {
+		if len(ids) > 0 {
+			add(cs.missingVotersFinding(self, ids, left).listed(listing(l)))
+		}
+	}
+}
+
+func (cs *clusterState) missingVotersFinding(self int32, ids []int32, left string) *Finding {
 	reasons, advice := "", checkPeersAdvice
 	for _, id := range ids {
 		running, err := cs.voterFailure(id)
@@ -293,8 +302,7 @@ func missingVoters(cs *clusterState, add func(*Finding)) {
 	}
 	one := newFinding(Warning, "Node %d gets no response from %s.%s%s", self, formatIDs("voter", ids), left, reasons).
 		advise(advice, self)
-	one.Nodes = ids
-	add(one)
+	return one.forNodes(ids...)
 }
 
 // voterFailure returns whether a missing voter is known to be running, and the error of the last request to it.

@@ -12,7 +12,7 @@ var clientCauses = []cause{
 	{"recreated-topic", "Topic was recreated or has lost records", Consumers, quick,
 		[]rule{inGroups(subscribedOffsets, offsetBeyondEnd)}},
 	{"open-transaction", "Open transaction is blocking consumers", Consumers, quick,
-		[]rule{inGroups(subscribedOffsets, stoppedAtTransaction)}},
+		[]rule{inGroups(subscribedOffsets, stoppedAtTransaction), pendingOffsets}},
 	{"unstable-group", "Group is not stable", Consumers, quick, []rule{eachGroup(unstableGroup)}},
 	{"consumer-lag", "Group has unread records", Consumers, quick, []rule{eachGroup(unreadRecords)}},
 }
@@ -90,5 +90,5 @@ func unreadRecords(cs *clusterState, g *group.Status) *Finding {
 	case p.rateWindowMs > 0:
 		one.Sentence += " It " + p.describeRates() + "."
 	}
-	return one.advise("To catch up sooner, make its processing faster or run more consumers.")
+	return cs.withScalingAdvice(one, g)
 }

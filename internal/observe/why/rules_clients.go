@@ -24,8 +24,11 @@ func (f *Finding) forResource(r auth.Resource) *Finding {
 
 func sentBy(in *incident.Incident, g *group.Status) bool {
 	return slices.ContainsFunc(g.Members, func(m group.MemberStatus) bool {
+		if m.ClientID != in.ClientID {
+			return false
+		}
 		host, _ := netip.ParseAddr(hostOf(m)) // a malformed address matches no client
-		return m.ClientID == in.ClientID && host == in.Host
+		return host == in.Host
 	})
 }
 

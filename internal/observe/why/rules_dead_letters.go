@@ -2,6 +2,8 @@ package why
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -32,7 +34,8 @@ func deadLetterTopic(cs *clusterState, g *group.Status) *Finding {
 		topic, obstacle := deadletter.Check(cs.image, rules, configs)
 		if obstacle != nil {
 			return newFinding(Warning, "Share group %q cannot write DLQ records to %q, because %s.", g.ID,
-				topic, obstacle.Cause).advise("To fix this, %s.", obstacle.Advice)
+				topic, obstacle.Cause).advise("To fix this, %s.", obstacle.Advice).
+				forTopics(topic).forTopics(slices.Collect(maps.Keys(topicsOf(g)))...)
 		}
 	}
 	return nil
@@ -52,7 +55,7 @@ func droppedDeadLetters(cs *clusterState, in *incident.Incident) *Finding {
 		Get(config.DeadLetterTopicKey)
 	topic, seen := auth.Topic(config.Trim(name)), map[auth.Principal]bool{}
 	one.recommend(say(fmt.Sprintf("The brokers' user needs Write on topic %q, and Create if it is missing.", topic.Name)))
-	for _, n := range cs.nodes { // f.incidents is filtered to the group's own clients
+	for _, n := range cs.nodes {
 		for _, write := range n.Incidents {
 			if write.Kind == incident.WriteDenied && write.Resource == topic && !seen[write.Principal] {
 				seen[write.Principal] = true

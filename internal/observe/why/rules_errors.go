@@ -80,11 +80,15 @@ var errorAdvice = map[*kerr.Error]string{
 func rejectedRequests(role incident.Role) rule {
 	return func(cs *clusterState, add func(*Finding)) {
 		for _, r := range cs.groupIncidents(incident.WriteRejected, incident.Rejected, incident.Routine) {
-			// A tool's lookup of a mistyped name must not replace ErrNotFound.
-			lookup := r.Kind == incident.Routine && role == incident.Other && cs.q.narrowed()
-			if incident.RoleOf(r.API) == role && !lookup {
-				add(cs.rejection(&r))
+			if incident.RoleOf(r.API) != role {
+				continue
 			}
+			one := cs.rejection(&r)
+			// A tool's lookup of a mistyped name affects nothing, and must not replace ErrNotFound.
+			if one.exactScope = r.Kind == incident.Routine && role == incident.Other; !one.exactScope {
+				cs.forIncidents(one, &r)
+			}
+			add(one)
 		}
 	}
 }
@@ -111,6 +115,9 @@ func (cs *clusterState) rejection(r *incidentGroup) *Finding {
 	one.prominent = r.API == kmsg.SASLHandshake // some clients give up after one attempt
 	if r.Kind != incident.WriteRejected {       // the producer may have dropped records, which remains worth a warning
 		cs.noteIfOver(one, &r.Incident)
+	}
+	if cs.commitsKeepFailing(r) {
+		one.withoutProgress()
 	}
 	return one.forResource(r.Resource).recommend(cs.rejectionAdvice(&r.Incident)...)
 }

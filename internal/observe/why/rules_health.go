@@ -14,10 +14,18 @@ var healthAdvice = map[health.Problem]string{
 // unhealthyNode reports a node's own verdict. A full disk that has moved no partition is left to fullDisks.
 func unhealthyNode(cs *clusterState, n *node) *Finding {
 	h := n.Health
-	if h.Problem == "" || h.Problem == health.FullDisk && !h.Aside && !h.Recovering ||
-		cs.q.narrowed() && n.absent.empty() && !h.Stalled() {
+	if h.Problem == "" || h.Problem == health.FullDisk && !h.Aside && !h.Recovering {
 		return nil
 	}
+	one := cs.healthFinding(n).forPartitions(n.absent.partitions())
+	if h.Stalled() || h.Kept > 0 || n.Standalone { // the verdict does not say which partitions suffer
+		return one.forCluster()
+	}
+	return one
+}
+
+func (cs *clusterState) healthFinding(n *node) *Finding {
+	h := n.Health
 	effect := cs.consequences(&n.absent)
 	if h.Recovering {
 		return newFinding(Warning, "Broker %d has stepped aside (%s), and is healthy again.%s", n.ID, h.Problem, effect).
@@ -72,5 +80,5 @@ func clockSkew(cs *clusterState, n *node) *Finding {
 	}
 	return newFinding(Warning, "The clock of node %d is %s %s that of node %d. A wrong clock can delay retention, or "+
 		"make committed offsets and records expire early.", n.ID, numFmt.Span(skew), direction, differing[0].ID).
-		advise("Check the time synchronization (NTP) on node %d.", n.ID)
+		advise("Check the time synchronization (NTP) on node %d.", n.ID).forCluster()
 }

@@ -1,10 +1,6 @@
 package why
 
-import (
-	"fmt"
-
-	"tidemark/internal/kafka"
-)
+import "tidemark/internal/kafka"
 
 // These rules check the keys of a compacted log, using a sample of its oldest records.
 
@@ -52,19 +48,51 @@ func obsoleteRecords(cs *clusterState, p *partition) *Finding {
 	switch {
 	case p.cleanerOff:
 		return because("the log cleaner is disabled").advise(enableCleanerAdvice)
+	case older == 0 && k.CleanedTombstones == k.Tombstones && k.HorizonMs > cs.nowMs:
+		return because("a tombstone stays for delete.retention.ms after its first compaction, and then until new writes "+
+			"trigger another").
+			advise("Wait %s, and then start a compaction as follows; waiting alone removes nothing. A new "+
+				"delete.retention.ms does not apply to these tombstones.", safeWait(k.HorizonMs-cs.nowMs)).
+			recommend(cs.compactAllAdvice(p)...)
+	case older == 0 && k.CleanedTombstones == k.Tombstones:
+		return because("no compaction has run since delete.retention.ms passed " + numFmt.Span(cs.nowMs-k.HorizonMs) +
+			" ago, and only new writes trigger one").recommend(cs.compactAllAdvice(p)...)
 	case d.cleanable < d.dirty:
 		return because("min.compaction.lag.ms protects records for " + numFmt.Span(c.MinCompactionLagMs)).
-			recommend(suggest("Wait, or remove that protection, which deletes older values that a consumer may not have read:",
-				cs.setTopicConfigs(p.Topic, "min.compaction.lag.ms=0")))
-	case older == 0 && p.cleanedTo > p.Start:
-		return because(fmt.Sprintf("a tombstone stays for delete.retention.ms, %s, after its first cleaning, and then "+
-			"until the next one", numFmt.Span(c.DeleteRetentionMs))).
-			advise("Wait that long; a new delete.retention.ms does not apply to tombstones that were already cleaned. Then " +
-				"start another cleaning as follows.").recommend(cs.compactActiveAdvice(p)...)
+			recommend(cs.unprotectAdvice(p)...)
 	case d.dirty == 0:
 		return because("compaction skips the active segment, which rolls with the first record after " +
 			numFmt.Span(min(c.SegmentMs, c.MaxCompactionLagMs)) + " or " + size(int64(c.SegmentBytes))).
-			recommend(cs.compactActiveAdvice(p)...)
+			recommend(cs.compactAllAdvice(p)...)
+	case k.Tombstones > 0 && d.dueMs == 0:
+		return because("too little has been written to reach min.cleanable.dirty.ratio").recommend(cs.compactAllAdvice(p)...)
 	}
 	return nil
+}
+
+// safeWait formats a duration with a margin, because Span rounds down and the cleaner takes time.
+func safeWait(ms int64) string { return numFmt.Span(min(ms, foreverMs)/minuteMs*minuteMs + 2*minuteMs) }
+
+// unprotectAdvice does not suggest waiting, because the end of min.compaction.lag.ms need not trigger a compaction.
+func (cs *clusterState) unprotectAdvice(p *partition) []adviceStep {
+	unprotected := *p
+	unprotected.config.MinCompactionLagMs = 0
+	return append([]adviceStep{suggest("To compact them now, remove that protection, which deletes older values that a "+
+		"consumer may not have read:", cs.setTopicConfigs(p.Topic, "min.compaction.lag.ms=0"))},
+		cs.compactAllAdvice(&unprotected)...)
+}
+
+// compactAllAdvice adds a second round if a tombstone needs one. The first round only sets its delete horizon.
+func (cs *clusterState) compactAllAdvice(p *partition) []adviceStep {
+	steps, k := cs.compactActiveAdvice(p), p.Keys
+	waitMs := k.HorizonMs - cs.nowMs
+	switch {
+	case k.CleanedTombstones < k.Tombstones:
+		waitMs = max(waitMs, min(p.config.DeleteRetentionMs, foreverMs)+min(p.config.MinCompactionLagMs, foreverMs))
+	case waitMs <= 0 || k.Records == k.Keys: // without older values, the only round comes after the horizon
+		return steps
+	}
+	return append(steps, say("That compaction keeps the tombstones, and they do not disappear without a second one. "+
+		"To start it, write another such record "+safeWait(max(waitMs, p.compactionLag(p.activeAgeMs(cs.nowMs))))+
+		" later, before you restore the config."))
 }

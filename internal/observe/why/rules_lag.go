@@ -161,7 +161,7 @@ func slowConsumer(cs *clusterState, g *group.Status) *Finding {
 		p.readRate == 0 || p.readRate >= 0.9*p.writeRate {
 		return nil
 	}
-	return newFinding(warnIf(ageMs >= slowCommits*cs.minDurationMs), "Group %q is falling behind: it %s, and lags by "+
-		"%s.%s", g.ID, p.describeRates(), cs.describeLag(p), p.deadline()).
-		advise("Make its processing faster, or run more consumers; each needs a partition of its own.")
+	one := newFinding(warnIf(ageMs >= slowCommits*cs.minDurationMs), "Group %q is falling behind: it %s, and lags by "+
+		"%s.%s", g.ID, p.describeRates(), cs.describeLag(p), p.deadline())
+	return cs.withScalingAdvice(one, g)
 }

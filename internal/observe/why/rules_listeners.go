@@ -31,11 +31,11 @@ func (n *node) localOnly(listener string) bool {
 func eachEndpoint(check func(*clusterState, *node, metadata.Endpoint) *Finding) rule {
 	return func(cs *clusterState, add func(*Finding)) {
 		for _, n := range cs.nodes {
-			if n.Broker == nil || n.Broker.Fenced || cs.q.narrowed() {
+			if n.Broker == nil || n.Broker.Fenced {
 				continue
 			}
 			for _, e := range n.Broker.Endpoints {
-				add(check(cs, n, e))
+				add(check(cs, n, e).forCluster())
 			}
 		}
 	}
@@ -101,12 +101,15 @@ func (n *node) portOwner(e metadata.Endpoint) string {
 }
 
 // portOfOtherListener is a note if the host may have a port mapping, and silent if clients show that it has one.
-func portOfOtherListener(_ *clusterState, n *node, e metadata.Endpoint) *Finding {
+func portOfOtherListener(cs *clusterState, n *node, e metadata.Endpoint) *Finding {
 	owner := n.portOwner(e)
 	other, _ := n.endpoint(owner)
 	socket := n.Sockets[owner].Addr().Unmap()
 	certain := other.Address() == e.Address() || socket.String() == e.Host || socket.IsLoopback() && e.Host == "localhost"
-	if owner == "" || !certain && n.hasClients(e.Name) {
+	// advertisedController covers the controller listeners.
+	ofController := slices.ContainsFunc(cs.controllerEndpoints(n),
+		func(c metadata.Endpoint) bool { return c.Name == owner })
+	if owner == "" || !certain && n.hasClients(e.Name) || ofController {
 		return nil
 	}
 	return newFinding(warnIf(certain), "Broker %d advertises %s for listener %s, but that port belongs to listener %s. "+

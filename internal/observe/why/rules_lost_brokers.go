@@ -15,10 +15,7 @@ func eachUnlistedBroker(check func(*clusterState, *node) *Finding) rule {
 	return func(cs *clusterState, add func(*Finding)) {
 		for _, id := range slices.Sorted(maps.Keys(cs.unlisted)) {
 			if n := cs.unlisted[id]; !n.absent.empty() {
-				if one := check(cs, n); one != nil {
-					one.Nodes = []int32{id}
-					add(one.recommend(cs.lostBrokerAdvice(n)...))
-				}
+				add(cs.checkNode(n, check))
 			}
 		}
 	}
@@ -30,7 +27,8 @@ func unregisteredBroker(cs *clusterState, n *node) *Finding {
 	}
 	return newFinding(errorIf(n.absent.stopsClients()), "Broker %d is not registered, but is still assigned %s.%s", n.ID,
 		numFmt.Count(int64(n.replicas), "replica"), cs.consequences(&n.absent)).
-		advise("If its log directories still exist, start the broker, which registers it again.")
+		advise("If its log directories still exist, start the broker, which registers it again.").
+		recommend(cs.lostBrokerAdvice(n)...).forPartitions(n.absent.partitions())
 }
 
 // unlistedBrokerDown covers both cases for a client, because a Metadata response also omits fenced brokers.
@@ -39,7 +37,8 @@ func unlistedBrokerDown(cs *clusterState, n *node) *Finding {
 		return nil
 	}
 	return newFinding(errorIf(n.absent.stopsClients()), "Broker %d is down or no longer registered.%s", n.ID,
-		cs.consequences(&n.absent)).advise(startAdvice)
+		cs.consequences(&n.absent)).advise(startAdvice).recommend(cs.lostBrokerAdvice(n)...).
+		forPartitions(n.absent.partitions())
 }
 
 // lostBrokerAdvice lists the steps that restore the partitions of a broker that will not return. A decommission needs

@@ -13,10 +13,20 @@ import (
 
 // These rules check how many replicas the topics have, and which brokers hold them.
 
-// topicsWhere returns the selected topics in which some partition satisfies a predicate.
-func (cs *clusterState) topicsWhere(has func(*partitionState) bool) (names []string) {
+// acrossTopics returns the rule for a check that covers many topics in one finding.
+func acrossTopics(check func(*clusterState, partitionFilter) *Finding) rule {
+	return surveyRule(func(cs *clusterState, add func(*Finding)) {
+		if one := check(cs, func(kafka.TopicPartition) bool { return true }); one != nil {
+			one.restrict = func(keep partitionFilter) *Finding { return check(cs, keep) }
+			add(one)
+		}
+	})
+}
+
+// topicsWhere returns the topics in which some partition satisfies a predicate.
+func (cs *clusterState) topicsWhere(keep partitionFilter, has func(*partitionState) bool) (names []string) {
 	for topic := range cs.image.Topics() {
-		if !cs.selectsTopic(topic.Name) || cs.readOnly {
+		if !keep(kafka.TopicPartition{Topic: topic.Name, Partition: -1}) || cs.readOnly {
 			continue
 		}
 		minInSync := cs.storedMinInSync(topic.Name)
@@ -45,41 +55,44 @@ func (cs *clusterState) countBrokers() (active, all int) {
 
 // singleReplicas treats a topic-level min.insync.replicas=1 as a sign that a single replica is intended. Internal
 // topics are an exception, because they get that config automatically.
-func singleReplicas(cs *clusterState, add func(*Finding)) {
+func singleReplicas(cs *clusterState, keep partitionFilter) *Finding {
 	_, brokers := cs.countBrokers()
 	if brokers < usualReplicas {
-		return
+		return nil
 	}
-	names := cs.topicsWhere(func(p *partitionState) bool { return len(p.state.Replicas) == 1 })
+	names := cs.topicsWhere(keep, func(p *partitionState) bool { return len(p.state.Replicas) == 1 })
 	unintended := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		text, _ := cs.image.Config(metadata.TopicConfigs(name)).Get("min.insync.replicas")
 		return config.Trim(text) == "1" && coordinated[name].clients == ""
 	})
+	all := names
 	if len(unintended) > 0 {
 		names = unintended
 	}
-	if len(names) > 0 {
-		add(newFinding(warnIf(len(unintended) > 0), "The cluster has %d brokers, but only one replica of %s (%s). While its "+
-			"broker is down, such a partition is offline, and a lost disk loses its records.", brokers,
-			numFmt.Count(int64(len(names)), "topic"), shortList(names)).
-			recommend(cs.addReplicasAdvice(usualReplicas, names[:min(len(names), maxCommandTopics)]...)...).
-			recommend(remainingTopics(names, maxCommandTopics)...).
-			recommend(say("For new topics, set default.replication.factor on the controllers and the brokers. If one " +
-				"replica is enough for a topic of your own, min.insync.replicas=1 on it reduces this finding to a note.")))
+	if len(names) == 0 {
+		return nil
 	}
+	return newFinding(warnIf(len(unintended) > 0), "The cluster has %d brokers, but only one replica of %s (%s). "+
+		"While its broker is down, such a partition is offline, and a lost disk loses its records.", brokers,
+		numFmt.Count(int64(len(names)), "topic"), shortList(names)).
+		recommend(cs.addReplicasAdvice(usualReplicas, names[:min(len(names), maxCommandTopics)]...)...).
+		recommend(remainingTopics(names, maxCommandTopics)...).
+		recommend(say("For new topics, set default.replication.factor on the controllers and the brokers. If one " +
+			"replica is enough for a topic of your own, min.insync.replicas=1 on it reduces this finding to a note.")).
+		forTopics(all...)
 }
 
-func minInSyncAboveReplicas(cs *clusterState, add func(*Finding)) {
+func minInSyncAboveReplicas(cs *clusterState, keep partitionFilter) *Finding {
 	_, brokers := cs.countBrokers()
 	fixable, first := false, map[string]*partitionState{}
-	names := cs.topicsWhere(func(p *partitionState) bool {
+	names := cs.topicsWhere(keep, func(p *partitionState) bool {
 		replicas := len(p.state.Replicas)
 		above := p.minInSync > replicas && (replicas > 1 || brokers < usualReplicas) // see singleReplicas
 		fixable, first[p.Topic] = fixable || above && brokers > replicas, p
 		return above
 	})
 	if len(names) == 0 {
-		return
+		return nil
 	}
 	one := newFinding(warnIf(fixable), "min.insync.replicas exceeds the replication factor of %s (%s). Writes with "+
 		"acks=all reach fewer replicas than configured, and fail as soon as one replica is missing.",
@@ -93,7 +106,7 @@ func minInSyncAboveReplicas(cs *clusterState, add func(*Finding)) {
 		}
 	}
 	one.prominent = true // kafka-topics lists these partitions as under min ISR
-	add(one.recommend(remainingTopics(names, fewNames)...))
+	return one.recommend(remainingTopics(names, fewNames)...).forTopics(names...)
 }
 
 const (
@@ -167,7 +180,7 @@ func (cs *clusterState) countTargets() (count int) {
 
 // emptyBroker reports a broker without replicas, provided that another one has a replica to spare.
 func emptyBroker(cs *clusterState, n *node) *Finding {
-	if n.replicas > 0 || !n.acceptsReplicas() || cs.q.narrowed() ||
+	if n.replicas > 0 || !n.acceptsReplicas() ||
 		!slices.ContainsFunc(cs.nodes, func(other *node) bool { return other.replicas > 1 && !other.outOfService() }) {
 		return nil
 	}

@@ -9,14 +9,17 @@ import (
 
 	"tidemark/internal/cluster/metadata/active"
 	"tidemark/internal/cluster/metadata/quorum"
+	"tidemark/internal/kafka/metadata"
 )
 
 // These rules check the quorum as one controller sees it. They identify nodes only by id.
 
 // DiagnoseQuorum answers the part of a question that needs only the status of one controller.
 func DiagnoseQuorum(s quorum.Status, q Question) *Report {
-	f := &clusterState{quorum: &s, q: q}
-	return &Report{Findings: applyRules(f, q), Summary: Summary{Type: "summary", Quorum: f.describeQuorum(q)}}
+	cs := &clusterState{quorum: &s, image: metadata.NewImage()}
+	findings, hidden := diagnose(cs, q)
+	return &Report{Findings: findings,
+		Summary: Summary{Type: "summary", Quorum: cs.describeQuorum(q), HiddenErrors: hidden}}
 }
 
 // describeQuorum returns "" for a sole voter, which is always the active controller.

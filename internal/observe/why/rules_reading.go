@@ -85,12 +85,7 @@ func (cs *clusterState) overdueTxn(p *partition) (what string, advice []adviceSt
 		name = fmt.Sprintf("transaction %q", t.id)
 		if t.state == txn.Ongoing {
 			sinceMs, timeout = t.startMs, ", with a timeout of "+numFmt.Span(int64(t.timeoutMs))
-			advice = []adviceStep{suggest("Wait for the producer to end it, or abort it, which discards all that it has "+
-				"written:", cs.toolCommand("kafka-transactions").Add("forceTerminateTransaction").Flag("--transactionalId", t.id))}
-		}
-		if cs.withinTimeout(p) {
-			advice = []adviceStep{say("Wait for the producer to end it; after the timeout, the coordinator aborts it. For " +
-				"shorter waits, commit more often.")}
+			advice = []adviceStep{cs.ongoingTxnAdvice(t)}
 		}
 	}
 	if cs.nowMs-sinceMs < cs.minDurationMs {
@@ -101,8 +96,20 @@ func (cs *clusterState) overdueTxn(p *partition) (what string, advice []adviceSt
 
 // withinTimeout reports whether the open transaction of a partition is still within its transaction timeout.
 func (cs *clusterState) withinTimeout(p *partition) bool {
-	t, known := cs.txns[p.OpenTxn.ProducerID]
-	return known && t.state == txn.Ongoing && cs.nowMs-t.startMs <= int64(t.timeoutMs)
+	return cs.txns[p.OpenTxn.ProducerID].withinTimeout(cs.nowMs)
+}
+
+func (t transaction) withinTimeout(nowMs int64) bool {
+	return t.state == txn.Ongoing && nowMs-t.startMs <= int64(t.timeoutMs)
+}
+
+func (cs *clusterState) ongoingTxnAdvice(t transaction) adviceStep {
+	if t.withinTimeout(cs.nowMs) {
+		return say("Wait for the producer to end it; after the timeout, the coordinator aborts it. For shorter waits, " +
+			"commit more often.")
+	}
+	return suggest("Wait for the producer to end it, or abort it, which discards all that it has written:",
+		cs.toolCommand("kafka-transactions").Add("forceTerminateTransaction").Flag("--transactionalId", t.id))
 }
 
 func openTransaction(cs *clusterState, p *partition) *Finding {
@@ -113,7 +120,9 @@ func openTransaction(cs *clusterState, p *partition) *Finding {
 	one := newFinding(Error, "Consumers of %s with read_committed stop at offset %d of %d because %s.",
 		p, p.OpenTxn.FirstOffset, p.End, what)
 	if p.Topic == kafka.OffsetsTopic {
-		one = newFinding(Error, "Consumers wait for offsets that are pending in %s because %s.", p, what)
+		if one = cs.unattributedPending(p, what); one == nil {
+			return nil
+		}
 	}
 	if one.prominent = true; cs.withinTimeout(p) {
 		one.asNote()

@@ -107,6 +107,10 @@ func slowReassignment(cs *clusterState, n *node) *Finding {
 	if len(n.adding) == 0 {
 		return nil
 	}
+	return cs.reassignmentFinding(n).forPartitions(n.adding)
+}
+
+func (cs *clusterState) reassignmentFinding(n *node) *Finding {
 	bytes, growth := replicationBacklog(n.ID, n.adding)
 	what := fmt.Sprintf("The reassignment of %s to broker %d", partitionsOfTopics(n.adding), n.ID)
 	t := cs.throttlesOf(n.ID, n.adding)

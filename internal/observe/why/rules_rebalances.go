@@ -70,13 +70,15 @@ func exitAdvice(exit group.DepartureReason) string {
 		"max.poll.interval.ms or session.timeout.ms."
 }
 
-// evictedMember reports only a note, because some applications never leave their group when they stop.
+// evictedMember is a note while the group advances, because some applications never leave it when they stop.
 func evictedMember(cs *clusterState, g *group.Status) *Finding {
 	for _, d := range slices.Backward(g.Departures) {
 		if d.Exit != group.Left && cs.runningMs-d.AtMs <= loopWindowMs {
 			one := newFinding(Note, "Group %q lost member %q %s ago because it %s; its uncommitted records will be read again.",
 				g.ID, d.ClientID, numFmt.Span(cs.nowMs-d.AtMs), describeExit(d)).advise("%s", exitAdvice(d.Exit))
-			one.prominent = d.Exit == group.Overdue
+			if one.prominent = d.Exit == group.Overdue; one.prominent && cs.keepsMissingPolls(g) {
+				one.withoutProgress()
+			}
 			return one
 		}
 	}
@@ -143,10 +145,14 @@ func (cs *clusterState) commitAfterExit(in *incident.Incident) string {
 // written. The members are not at fault, and the finding about the broker reports the error.
 func (cs *clusterState) downgradeIfOffsetsStalled(g *group.Status, one *Finding) *Finding {
 	index := survey.OffsetsPartition(cs.image, g.ID)
-	if !cs.stalled[kafka.TopicPartition{Topic: kafka.OffsetsTopic, Partition: index}] {
+	if !cs.offsetsStalled(g) {
 		return one
 	}
 	one.Severity, one.prominent = Note, true
 	return one.advise("Do not restart its consumers: the group cannot commit or rebalance while %s-%d is waiting for a "+
 		"broker. To find that broker, run tidemark why --about cluster.", kafka.OffsetsTopic, index)
+}
+
+func (cs *clusterState) offsetsStalled(g *group.Status) bool {
+	return cs.stalled[kafka.TopicPartition{Topic: kafka.OffsetsTopic, Partition: survey.OffsetsPartition(cs.image, g.ID)}]
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/observe/survey"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/serve/incident"
 )
@@ -15,7 +16,7 @@ import (
 // the earliest start time.
 type incidentGroup struct {
 	incident.Incident
-	clients int
+	each    []incident.Incident
 	busiest incident.Incident // the one with the most requests
 }
 
@@ -29,10 +30,11 @@ func (cs *clusterState) groupIncidents(kinds ...incident.Kind) (groups []inciden
 				r.API == in.API
 		})
 		if i < 0 {
-			groups = append(groups, incidentGroup{in, 1, in})
+			groups = append(groups, incidentGroup{in, []incident.Incident{in}, in})
 			continue
 		}
 		r := &groups[i]
+		r.each = append(r.each, in)
 		if in.Count > r.busiest.Count {
 			r.busiest = in
 		}
@@ -40,9 +42,15 @@ func (cs *clusterState) groupIncidents(kinds ...incident.Kind) (groups []inciden
 			r.Incident, in = in, r.Incident
 		}
 		r.Merge(&in)
-		r.clients++
 	}
 	return groups
+}
+
+func (cs *clusterState) forIncidents(f *Finding, r *incidentGroup) *Finding {
+	for i := range r.each {
+		cs.forIncident(f, &r.each[i])
+	}
+	return f
 }
 
 func (r *incidentGroup) who() string {
@@ -50,8 +58,8 @@ func (r *incidentGroup) who() string {
 	if r.ClientID != "" {
 		name = describeClient(&r.Incident)
 	}
-	if r.clients > 1 {
-		name += fmt.Sprintf(" (one of %d)", r.clients)
+	if len(r.each) > 1 {
+		name += fmt.Sprintf(" (one of %d)", len(r.each))
 	}
 	return name
 }
@@ -86,12 +94,27 @@ func missingTopics(cs *clusterState, add func(*Finding)) {
 	for _, r := range cs.groupIncidents(incident.UnknownTopic) {
 		if name := r.Resource.Name; r.persists() && !explained[name] && coordinated[name].clients == "" &&
 			!cs.subscribed(name) {
-			add(newFinding(Warning, "%s has asked for topic %s %s, but it does not exist.", r.who(), name,
+			one := newFinding(Warning, "%s has asked for topic %s %s, but it does not exist.", r.who(), name,
 				cs.describeFrequency(&r)).
 				recommend(suggest("Correct the name in the client, or create the topic:",
-					cs.toolCommand("kafka-topics").Add("--create").Flag("--topic", name))).
-				forPartition(name, -1))
+					cs.toolCommand("kafka-topics").Add("--create").Flag("--topic", name)))
+			add(cs.forIncidents(one.forPartition(name, -1), &r))
 		}
+	}
+}
+
+// recreatedTopics is a note if the topic has been written to, because deleting a topic is a common way to empty it.
+func recreatedTopics(cs *clusterState, add func(*Finding)) {
+	for _, r := range cs.groupIncidents(incident.Recreated) {
+		name := r.Resource.Name
+		written := slices.ContainsFunc(cs.partitionsWithOffsets(name), func(p *survey.Partition) bool { return p.End > 0 })
+		one := newFinding(warnIf(!written), "%s (%s) has requested the metadata of the deleted topic %s, which "+
+			"created it again %s.", r.who(), r.Principal, name, cs.describeFrequency(&r)).
+			advise("If the topic should stay deleted, remove it from that client's settings, set " +
+				"allow.auto.create.topics=false there, or restart the brokers with auto.create.topics.enable=false. Then " +
+				"delete it again.")
+		one.prominent = true
+		add(one.forPartition(name, -1))
 	}
 }
 
@@ -130,7 +153,7 @@ func rejectedConnections(cs *clusterState, add func(*Finding)) {
 			serious := r.Count >= 3 && r.Reason != incident.Timeout // a health check may leave its connection open
 			one := newFinding(warnIf(serious), "%s was disconnected from listener %s %s, because %s.", r.who(), r.Listener,
 				cs.describeFrequency(&r), d.what).advise("%s", d.advice)
-			add(cs.noteIfOver(one, &r.Incident))
+			add(cs.forIncidents(cs.noteIfOver(one, &r.Incident), &r))
 		}
 	}
 }

@@ -11,19 +11,30 @@ import (
 // These rules find partitions that lack a leader or replicas.
 
 func offlinePartitions(cs *clusterState, add func(*Finding)) {
+	var listed listing
 	report := func(u unavailablePartition, more ...adviceStep) {
 		add(newFinding(Error, "Partition %s-%d is offline because %s.", u.topic, u.partition, u.reason).
-			advise("%s", u.advice).recommend(more...).forPartition(u.topic, u.partition))
+			advise("%s", u.advice).recommend(more...).forPartition(u.topic, u.partition).listed(listed))
 	}
 	for _, u := range cs.offline {
 		report(u)
 	}
+	for _, n := range cs.nodes {
+		listed = detailIf(n.hasFailedDisk())
+		for _, p := range n.Unusable {
+			if !n.hasFailedDisk() || cs.offsets(p.Topic, p.Partition) == nil { // otherwise another replica leads it
+				report(unavailablePartition{p.Topic, p.Partition, fmt.Sprintf("broker %d cannot use its log (%s)", n.ID, p.Offline),
+					"Repair or mount the disk, or free space on it; the broker's log shows the error."})
+			}
+		}
+	}
 	recoveries := cs.waitingRecoveries()
 	for _, p := range cs.unhealthy {
+		listed = detailIf(p.attributed)
 		switch leader := cs.byID[p.state.Leader]; {
 		case p.state.Leader == metadata.NoLeader && recoveries[p.TopicPartition] != nil:
 			add(cs.recoveryWaits(recoveries[p.TopicPartition], len(recoveries) > 1))
-		case !p.offline || p.attributed && cs.q.summarizesByBroker():
+		case !p.offline:
 		case p.state.Leader == metadata.NoLeader && allLogsLost(p.state):
 			report(unavailablePartition{p.Topic, p.Partition,
 				"every replica has lost records, and none can be elected",
@@ -44,7 +55,8 @@ func offlinePartitions(cs *clusterState, add func(*Finding)) {
 		case leader != nil && cs.mayBeAlive(leader):
 			add(newFinding(Warning, "Partition %s may be offline: its leader, broker %d, does not respond to node %d.",
 				p.TopicPartition, leader.ID, cs.survey.Self).
-				advise("If that broker is down, the controller soon elects another leader.").forPartition(p.Topic, p.Partition))
+				advise("If that broker is down, the controller soon elects another leader.").forPartition(p.Topic, p.Partition).
+				listed(listed))
 		default:
 			report(unavailablePartition{p.Topic, p.Partition,
 				fmt.Sprintf("its leader, broker %d, is out of service", p.state.Leader),
@@ -86,7 +98,7 @@ func (cs *clusterState) lowerMinimumAdvice(intro, name string, limit int) advice
 
 func tooFewReplicas(cs *clusterState, add func(*Finding)) {
 	lowering := map[string]adviceStep{} // by topic
-	report := func(tp kafka.TopicPartition, state *metadata.Partition, minInSync int) {
+	report := func(tp kafka.TopicPartition, state *metadata.Partition, minInSync int, l listing) {
 		effect := "Consumers of %s see no new records"
 		if tp.Topic == kafka.OffsetsTopic {
 			effect = "The groups in %s cannot commit or rebalance"
@@ -102,16 +114,16 @@ func tooFewReplicas(cs *clusterState, add func(*Finding)) {
 		}
 		add(newFinding(Error, effect+" because only the brokers %v of %v are in sync, and min.insync.replicas is %d.",
 			tp, state.ISR, state.Replicas, minInSync).
-			advise("%s", advice).recommend(lowering[tp.Topic]).forPartition(tp.Topic, tp.Partition))
+			advise("%s", advice).recommend(lowering[tp.Topic]).forPartition(tp.Topic, tp.Partition).listed(l))
 	}
 	for _, p := range cs.unhealthy {
-		if p.belowMin() && (!p.attributed || !cs.q.summarizesByBroker()) {
-			report(p.TopicPartition, p.state, p.minInSync)
+		if p.belowMin() {
+			report(p.TopicPartition, p.state, p.minInSync, detailIf(p.attributed))
 		}
 	}
 	for _, p := range cs.partitions {
 		if cs.survey == nil && p.lacksReplicas() {
-			report(p.TopicPartition, p.state, int(p.config.MinInsyncReplicas))
+			report(p.TopicPartition, p.state, int(p.config.MinInsyncReplicas), always)
 		}
 	}
 }
@@ -124,7 +136,7 @@ func writesWait(cs *clusterState, n *node) *Finding {
 	}
 	return newFinding(Error, "Broker %d has been behind its leaders for %s.%s", n.ID, numFmt.Span(n.awaitedMs),
 		cs.consequences(&impact{waiting: n.awaited})).
-		advise(followerAdvice + " and replica.lag.time.max.ms, after which it leaves the ISR.")
+		advise(followerAdvice + " and replica.lag.time.max.ms, after which it leaves the ISR.").forPartitions(n.awaited)
 }
 
 // replicationBacklog estimates the bytes that a follower still has to replicate, and the partitions' growth in bytes
@@ -167,7 +179,7 @@ func underReplicated(cs *clusterState, n *node) *Finding {
 		amount = " because it has lost records, which it is fetching again" + amount
 	}
 	one := newFinding(errorIf(i.stopsClients()), "Broker %d is running, but is out of sync%s.%s",
-		n.ID, amount, cs.consequences(&i))
+		n.ID, amount, cs.consequences(&i)).forPartitions(n.behind)
 	if n.Standby {
 		return one.advise("A standby never joins the ISR. Restart it as a regular broker, or move these replicas away.")
 	}

@@ -104,6 +104,10 @@ func (cs *clusterState) compactActiveAdvice(p *partition) []adviceStep {
 	if p.isCoordinatorState() { // clients cannot produce to it
 		return append(steps, say("The segment rolls with the coordinator's first write after max.compaction.lag.ms."))
 	}
+	if p.activeSegment().SizeBytes == 0 {
+		steps = append(steps, say(fmt.Sprintf("Write one record with an unused key to partition %d, because an empty "+
+			"segment does not roll.", p.Partition)))
+	}
 	if ageMs <= lagMs {
 		write = "Wait " + numFmt.Span(lagMs) + ", and then write"
 	}

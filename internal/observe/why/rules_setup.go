@@ -25,8 +25,7 @@ var coordinated = map[string]struct{ clients, key string }{
 func internalTopics(cs *clusterState, add func(*Finding)) {
 	active, all := cs.countBrokers()
 	for _, name := range slices.Sorted(maps.Keys(coordinated)) {
-		if cs.image.Topic(name) != nil || cs.readOnly || cs.q.Group == "" && !cs.q.Matches(name) ||
-			cs.q.Area == Producers && name != kafka.TransactionsTopic {
+		if cs.image.Topic(name) != nil || cs.readOnly {
 			continue
 		}
 		t, replicas := coordinated[name], 0
@@ -38,7 +37,7 @@ func internalTopics(cs *clusterState, add func(*Finding)) {
 		})
 		const cannot = "No %s can start, because %s cannot be created: "
 		switch needed := failed >= 0 || name == kafka.OffsetsTopic; {
-		case replicas > active && active > 0 && (needed || cs.client != nil && cs.q.Group == ""):
+		case replicas > active && active > 0 && (needed || cs.client != nil):
 			advice := "Bring the other brokers back into service; the next client's request creates the topic."
 			if replicas > all {
 				advice = fmt.Sprintf("Start more brokers, or set %s=%d and restart; the topic keeps that number of replicas.",
@@ -49,11 +48,11 @@ func internalTopics(cs *clusterState, add func(*Finding)) {
 			if !needed {
 				one.asNote().prominent = name == kafka.TransactionsTopic
 			}
-			add(one)
+			add(one.forTopics(name).forCluster())
 		case failed >= 0 && replicas <= active:
 			add(newFinding(Warning, "%s could not be created %s ago, so no %s could start: %s", name,
 				numFmt.Span(cs.nowMs-cs.incidents[failed].Last.UnixMilli()), t.clients, cs.incidents[failed].Detail).
-				advise("Fix that error; the next client's request creates the topic."))
+				advise("Fix that error; the next client's request creates the topic.").forTopics(name).forCluster())
 		}
 	}
 }
@@ -62,13 +61,13 @@ func internalTopics(cs *clusterState, add func(*Finding)) {
 // broker's own machine. The finding is a note for a wildcard socket, which may be behind a container's port mapping,
 // and for a broker that has already served clients.
 func advertisedAddress(cs *clusterState, n *node) *Finding {
-	if n.Broker == nil || cs.readOnly || cs.q.narrowed() {
+	if n.Broker == nil || cs.readOnly {
 		return nil
 	}
 	for _, e := range n.Broker.Endpoints {
 		socket, known := n.Sockets[e.Name]
 		local := config.Listener{Host: e.Host}.IsLocal() || e.Host == socket.Addr().Unmap().String()
-		if !known || !local || socket.Port() == e.Port || n.portOwner(e) != "" {
+		if !known || !local || socket.Port() == e.Port || n.portOwner(e) != "" || advertisedController(cs, n, e) != nil {
 			continue
 		}
 		bound := netip.AddrPortFrom(socket.Addr().Unmap(), socket.Port())
@@ -79,7 +78,7 @@ func advertisedAddress(cs *clusterState, n *node) *Finding {
 		return newFinding(warnIf(!n.Served && !bound.Addr().IsUnspecified()), "Broker %d tells the clients of listener %s "+
 			"to connect to %s, but listens on %s. Unless a proxy or a port mapping leads there, they can list topics, but "+
 			"neither produce nor consume.", n.ID, e.Name, e.Address(), listens).
-			advise("Set advertised.listeners to the address at which clients reach the broker, and restart it.")
+			advise("Set advertised.listeners to the address at which clients reach the broker, and restart it.").forCluster()
 	}
 	return nil
 }

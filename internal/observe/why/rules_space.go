@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/observe/survey"
 )
 
@@ -45,11 +46,10 @@ func fullDisks(cs *clusterState, add func(*Finding)) {
 
 func (cs *clusterState) fullDisk(d *survey.Disk, where string) *Finding {
 	var logBytes int64
-	concerned := !cs.q.narrowed()
-	for topic, bytes := range d.TopicBytes {
-		logBytes, concerned = logBytes+bytes, concerned || cs.selectsTopic(topic)
+	for _, bytes := range d.TopicBytes {
+		logBytes += bytes
 	}
-	if !concerned || !nearlyFull(d, logBytes) {
+	if !nearlyFull(d, logBytes) {
 		return nil
 	}
 	full, effect := d.FreeBytes < min(d.TotalBytes/1000, 16<<20), "Writes fail when it is full."
@@ -72,6 +72,9 @@ func (cs *clusterState) fullDisk(d *survey.Disk, where string) *Finding {
 	one := newFinding(errorIf(full), "The disk of %s%s is %d %% full, with %s of %s free. %s The logs take %s%s.", d.Path,
 		where, 100*(d.TotalBytes-d.FreeBytes)/d.TotalBytes, size(d.FreeBytes), size(d.TotalBytes), effect, size(logBytes),
 		cs.largestTopics(d)).advise("%s", advice)
+	for topic := range d.TopicBytes {
+		one.partitions = append(one.partitions, kafka.TopicPartition{Topic: topic, Partition: -1})
+	}
 	if cs.isMultiBroker() {
 		one.recommend(suggest("Or add a broker and rebalance the cluster."+previewsPlan, cs.toolCommand("cluster rebalance")))
 	}

@@ -24,7 +24,7 @@ func missingSubscriptions(cs *clusterState, add func(*Finding)) {
 				"Group %q subscribes to the topic %q, which does not exist%s.", g.ID, topic, cs.nearestTopic(topic)).
 				advise("Correct the name in the consumer, or create the topic.").forPartition(topic, -1)
 			one.Group, one.prominent = g.ID, true
-			add(one)
+			add(one.forTopics(slices.DeleteFunc(slices.Clone(g.Subscribed), exists)...))
 		}
 	}
 }

@@ -18,13 +18,13 @@ const failedReadMs = 5 * minuteMs
 const storeAdvice = "Check that object storage is available, and check its address, credentials and permissions in " +
 	"the broker's rsm.config.storage settings."
 
-// eachTieringTask applies a check to the tiering task of each selected partition.
+// eachTieringTask applies a check to the tiering task of each partition.
 func eachTieringTask(check func(*clusterState, *node, *survey.TieringTask) *Finding) rule {
 	return func(cs *clusterState, add func(*Finding)) {
 		for _, n := range cs.nodes {
 			for i := 0; n.Tiers != nil && i < len(n.Tiers.Tasks); i++ {
 				t := &n.Tiers.Tasks[i]
-				if one := check(cs, n, t); one != nil && cs.selectsTopic(t.Topic) {
+				if one := check(cs, n, t); one != nil {
 					add(cs.withBroker(one, n.ID).forPartition(t.Topic, t.Partition))
 				}
 			}
@@ -65,17 +65,15 @@ func remoteMetadataUnreadable(cs *clusterState, n *node) *Finding {
 	if n.Tiers == nil || n.Tiers.MetadataProblem == "" || !cs.lastedLongEnough(n.StartedMs) {
 		return nil
 	}
-	concerned, hidden := !cs.q.narrowed(), int64(0)
+	var topics []string
+	var hidden int64
 	for _, t := range n.Tiers.Tasks {
-		if t.Unknown && cs.selectsTopic(t.Topic) {
-			concerned = true
+		if t.Unknown {
+			topics = append(topics, t.Topic)
 			if p := cs.offsets(t.Topic, t.Partition); p != nil && p.RemoteOffsets > 0 {
 				hidden++
 			}
 		}
-	}
-	if !concerned {
-		return nil
 	}
 	effect := "Until it can, local segments are not deleted and may fill the disk."
 	if hidden > 0 {
@@ -88,7 +86,7 @@ func remoteMetadataUnreadable(cs *clusterState, n *node) *Finding {
 			"rlmm.config.remote.log.metadata.topic.replication.factor and .min.isr."
 	}
 	return newFinding(errorIf(hidden > 0), "Broker %d cannot read the remote log metadata (%s). %s", n.ID,
-		n.Tiers.MetadataProblem, effect).advise("%s", advice)
+		n.Tiers.MetadataProblem, effect).advise("%s", advice).forTopics(topics...)
 }
 
 func remoteMetadataExpires(cs *clusterState, add func(*Finding)) {
@@ -100,12 +98,10 @@ func remoteMetadataExpires(cs *clusterState, add func(*Finding)) {
 	}
 	slices.Sort(topics)
 	for _, topic := range slices.Compact(topics) {
-		if cs.selectsTopic(topic) {
-			add(newFinding(Warning, "%s can expire before the remote segments of %s, which then can be neither read nor "+
-				"deleted.", tier.MetadataTopic, topic).
-				recommend(suggest("Turn its retention off:",
-					cs.setTopicConfigs(tier.MetadataTopic, "retention.ms=-1,retention.bytes=-1"))).forPartition(topic, -1))
-		}
+		add(newFinding(Warning, "%s can expire before the remote segments of %s, which then can be neither read nor "+
+			"deleted.", tier.MetadataTopic, topic).
+			recommend(suggest("Turn its retention off:",
+				cs.setTopicConfigs(tier.MetadataTopic, "retention.ms=-1,retention.bytes=-1"))).forPartition(topic, -1))
 	}
 }
 
@@ -114,7 +110,7 @@ func failedReads(missing bool) rule {
 	return func(cs *clusterState, add func(*Finding)) {
 		for _, n := range cs.nodes {
 			for i := 0; n.Tiers != nil && i < len(n.Tiers.Reads); i++ {
-				if r := &n.Tiers.Reads[i]; r.Missing == missing && cs.nowMs-r.AtMs < failedReadMs && cs.selectsTopic(r.Topic) {
+				if r := &n.Tiers.Reads[i]; r.Missing == missing && cs.nowMs-r.AtMs < failedReadMs {
 					add(cs.withBroker(cs.failedRead(r), n.ID).forPartition(r.Topic, r.Partition))
 				}
 			}
@@ -137,13 +133,15 @@ func (cs *clusterState) failedRead(r *survey.FailedRead) *Finding {
 
 // failedDownload reports downloads that fail so slowly that the client requests have already timed out.
 func failedDownload(cs *clusterState, n *node) *Finding {
-	if n.Tiers == nil || n.Tiers.Download.Text == "" || cs.q.narrowed() ||
+	if n.Tiers == nil || n.Tiers.Download.Text == "" ||
 		cs.nowMs-n.Tiers.Download.AtMs >= failedReadMs ||
 		slices.ContainsFunc(n.Tiers.Reads, func(r survey.FailedRead) bool { return cs.nowMs-r.AtMs < failedReadMs }) {
 		return nil
 	}
+	tiered := slices.DeleteFunc(cs.topicNames(), func(topic string) bool { return !survey.IsTiered(cs.image, topic) })
 	return newFinding(Warning, "The last download of broker %d failed %s ago, so remote records may be unavailable: %s.",
-		n.ID, numFmt.Span(max(cs.nowMs-n.Tiers.Download.AtMs, 0)), n.Tiers.Download.Text).advise(storeAdvice)
+		n.ID, numFmt.Span(max(cs.nowMs-n.Tiers.Download.AtMs, 0)), n.Tiers.Download.Text).advise(storeAdvice).
+		forTopics(tiered...)
 }
 
 func stuckUpload(cs *clusterState, n *node, t *survey.TieringTask) *Finding {

@@ -130,7 +130,7 @@ func (cs *clusterState) skewAdvice(p *survey.Partition) string {
 		return advice
 	}
 	var stored []*group.Status
-	for i := range cs.survey.Groups { // f.groups is filtered by the selected topics
+	for i := range cs.survey.Groups {
 		if g := &cs.survey.Groups[i].Status; len(g.Offsets) > 0 && survey.OffsetsPartition(cs.image, g.ID) == p.Partition {
 			stored = append(stored, g)
 		}

@@ -62,12 +62,14 @@ func (s scenario) play(t *testing.T, faulty bool) {
 		var commands []string // of Kafka's tools; they run last, because they may remove the cause
 		if s.seen&online != 0 {
 			eventually.NoError(w, func() error { w.again(); return s.check(w, w.askBroker(), faulty) })
+			w.checkFilters(w.askBroker)
 			commands = slices.DeleteFunc(commandsOf(w.askBroker().Findings...), func(command string) bool {
 				return !strings.HasPrefix(command, "tidemark kafka-")
 			})
 		}
 		w.node.Stop(w)
 		eventually.NoError(w, func() error { w.again(); return s.check(w, w.askDirectory(), faulty && s.seen&onDisk != 0) })
+		w.checkFilters(w.askDirectory)
 		if len(commands) > 0 {
 			w.node.Start(w)
 			defer w.node.Stop(w)

@@ -26,16 +26,16 @@ const fewNames = 5
 // minLagForRatesMs is the minimum lag for which a state includes rates. A more recent backlog is too small to measure.
 const minLagForRatesMs = 10_000
 
-func (cs *clusterState) states(q Question) (all []State) {
-	if q.Group != "" && len(cs.groups) > 0 {
-		all = append(all, State{Group: q.Group, Sentence: printableLine("%s", cs.groupState(&cs.groups[0]))})
+func (g *gatherer) states(q Question) (all []State) {
+	if q.Group != "" && len(g.selectedGroups) > 0 {
+		all = append(all, State{Group: q.Group, Sentence: printableLine("%s", g.groupState(&g.selectedGroups[0]))})
 	}
-	topics := cs.namedTopics(q)
+	topics := g.namedTopics(q)
 	if len(topics) > fewNames {
-		return append(all, State{Sentence: printableLine("%s", cs.sumOfTopics(topics))})
+		return append(all, State{Sentence: printableLine("%s", g.sumOfTopics(topics))})
 	}
 	for _, topic := range topics {
-		all = append(all, State{Topic: topic, Sentence: printableLine("%s", cs.topicState(topic))})
+		all = append(all, State{Topic: topic, Sentence: printableLine("%s", g.topicState(topic))})
 	}
 	return all
 }
@@ -113,10 +113,10 @@ func (cs *clusterState) describeProgress(g *group.Status, p groupProgress) strin
 	return "is caught up"
 }
 
-func (cs *clusterState) topicState(name string) string {
-	all := cs.partitionsWithOffsets(name)
+func (g *gatherer) topicState(name string) string {
+	all := g.partitionsWithOffsets(name)
 	count, replicas := len(all), ""
-	if topic := cs.image.Topic(name); topic != nil && topic.Partition(0) != nil {
+	if topic := g.image.Topic(name); topic != nil && topic.Partition(0) != nil {
 		count = topic.NumPartitions()
 		replicas = " with " + numFmt.Count(int64(len(topic.Partition(0).Replicas)), "replica")
 	}
@@ -127,8 +127,8 @@ func (cs *clusterState) topicState(name string) string {
 	if len(all) < count {
 		text += fmt.Sprintf(", of which %d could be examined,", len(all))
 	}
-	if cs.client != nil {
-		return text + cs.describeForClient(name, all)
+	if g.client != nil {
+		return text + g.describeForClient(name, all)
 	}
 	var bytes, remoteBytes, newestMs int64
 	for _, p := range all {
@@ -141,16 +141,16 @@ func (cs *clusterState) topicState(name string) string {
 	if remoteBytes > 0 {
 		text += ", and " + size(remoteBytes) + " more in remote storage"
 	}
-	if newestMs > cs.nowMs+minuteMs {
-		text += "; its newest record is dated " + numFmt.Span(newestMs-cs.nowMs) + " ahead"
+	if newestMs > g.nowMs+minuteMs {
+		text += "; its newest record is dated " + numFmt.Span(newestMs-g.nowMs) + " ahead"
 	} else if newestMs > 0 {
-		text += "; its newest record is " + numFmt.Span(max(cs.nowMs-newestMs, 0)) + " old"
+		text += "; its newest record is " + numFmt.Span(max(g.nowMs-newestMs, 0)) + " old"
 	}
 	if all[0].Tiered {
 		text += ". It is tiered, and its segments stay local " + localLimits(&all[0].Retention)
 	}
-	return text + ". " + cs.describeEmpty(all) + cs.describeRetention(name, all[0].Retention) + cs.describeReaders(name) +
-		cs.missingReaders()
+	return text + ". " + g.describeEmpty(all) + g.describeRetention(name, all[0].Retention) + g.describeReaders(name) +
+		g.missingReaders()
 }
 
 // describeEmpty lists empty partitions, which helps if a consumer reads only some or a producer reaches none.
@@ -195,9 +195,9 @@ func (cs *clusterState) describeAddresses(p *survey.Partition) string {
 }
 
 // describeLargest lists the topics that use the most disk space. It returns "" if the logs are too small to matter.
-func (cs *clusterState) describeLargest() string {
+func (g *gatherer) describeLargest() string {
 	sum, total := survey.Disk{TopicBytes: map[string]int64{}}, int64(0)
-	for _, n := range cs.nodes {
+	for _, n := range g.nodes {
 		for _, d := range n.Disks {
 			for topic, bytes := range d.TopicBytes {
 				sum.TopicBytes[topic] += bytes
@@ -205,16 +205,16 @@ func (cs *clusterState) describeLargest() string {
 			}
 		}
 	}
-	if total < 10<<20 || cs.q.narrowed() || !cs.q.covers(Disks) {
+	if total < 10<<20 || g.q.narrowed() || !g.q.covers(Disks) {
 		return ""
 	}
-	return printableLine("The largest topics, with all their replicas%s.", cs.largestTopics(&sum))
+	return printableLine("The largest topics, with all their replicas%s.", g.largestTopics(&sum))
 }
 
 // missingReaders returns a sentence to append if the list of groups may be incomplete, or "".
-func (cs *clusterState) missingReaders() string {
-	if cs.survey != nil && !cs.readOnly && cs.q.Group == "" {
-		if gap := cs.survey.GroupsErr(); gap != nil {
+func (g *gatherer) missingReaders() string {
+	if g.survey != nil && !g.readOnly && g.q.Group == "" {
+		if gap := g.survey.GroupsErr(); gap != nil {
 			return fmt.Sprintf(" Groups may be missing: %v.", gap)
 		}
 	}
@@ -246,35 +246,35 @@ func (cs *clusterState) describeRetention(topic string, r survey.Retention) (tex
 		return text
 	}
 	return text + "Older values stay in the active segment and for min.compaction.lag.ms, and tombstones for " +
-		"delete.retention.ms after their first cleaning. "
+		"delete.retention.ms after their first cleaning, and then until new writes trigger another. "
 }
 
-func (cs *clusterState) describeReaders(topic string) string {
+func (g *gatherer) describeReaders(topic string) string {
 	type reader struct {
 		text    string
 		records int64
 	}
 	var all []reader
-	for i := range cs.groups {
-		g := &cs.groups[i]
+	for i := range g.selectedGroups {
+		s := &g.selectedGroups[i]
 		var p groupProgress
-		reads := len(g.Members) > 0 && slices.Contains(g.Subscribed, topic)
-		for j, c := range g.Offsets {
+		reads := len(s.Members) > 0 && slices.Contains(s.Subscribed, topic)
+		for j, c := range s.Offsets {
 			if c.Topic == topic {
-				reads, p.Lag, p.commitMs = true, p.Plus(cs.lag(g, j)), c.CommitMs
+				reads, p.Lag, p.commitMs = true, p.Plus(g.lag(s, j)), c.CommitMs
 			}
 		}
 		if reads {
-			members := numFmt.Count(int64(len(g.Members)), "member")
-			if unsubscribed(g, topic) {
+			members := numFmt.Count(int64(len(s.Members)), "member")
+			if unsubscribed(s, topic) {
 				members = "no longer subscribed"
 			}
-			all = append(all, reader{fmt.Sprintf("%q (%s; %s)", g.ID, members, cs.describeProgress(g, p)), p.Records})
+			all = append(all, reader{fmt.Sprintf("%q (%s; %s)", s.ID, members, g.describeProgress(s, p)), p.Records})
 		}
 	}
 	switch {
-	case len(all) == 0 && cs.q.Group != "":
-		return fmt.Sprintf("Group %q is not known to read it.", cs.q.Group)
+	case len(all) == 0 && g.q.Group != "":
+		return fmt.Sprintf("Group %q is not known to read it.", g.q.Group)
 	case len(all) == 0:
 		return "No group is known to read it."
 	}

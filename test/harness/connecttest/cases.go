@@ -1,7 +1,10 @@
 package connecttest
 
 import (
+	"errors"
 	"maps"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -39,6 +42,8 @@ type fixture struct {
 	addrs map[string]string // by listener
 	nw    *Network
 	admin *kadm.Client
+
+	spareDir string // a second log directory
 }
 
 var authorizer = map[string]string{"super.users": "User:ANONYMOUS", "sasl.enabled.mechanisms": "PLAIN",
@@ -53,6 +58,8 @@ func Run(t *testing.T, kind node.Kind) {
 		f.ca.Settings(t, certs.PKCS12, f.ca.Issue(t, "broker")),
 		map[string]string{"listener.name.mutual.ssl.client.auth": "required", "auto.create.topics.enable": "true",
 			config.OpenControllerKey: "true"})
+	f.spareDir = filepath.Join(t.TempDir(), "spare")
+	f.Settings["log.dirs"] += "," + f.spareDir
 	f.addrs = map[string]string{"PLAINTEXT": f.Addr, "CONTROLLER": f.ControllerAddr,
 		"MUTUAL": f.AddListener("MUTUAL", "SSL")}
 	for _, protocol := range protocols[1:] {
@@ -72,8 +79,11 @@ func Run(t *testing.T, kind node.Kind) {
 		t.Errorf("the command created %v", topics.Names())
 	}
 	t.Run("lag", f.lag)
+	t.Run("pending offset", f.pendingOffset)
+	t.Run("advertised controller", f.advertisedController)
 	t.Run("hidden topic", f.hiddenTopic)
 	t.Run("identity", f.identity)
+	t.Run("failed directory", f.failedDirectory)
 }
 
 // await waits until a change has reached the brokers.
@@ -226,4 +236,29 @@ func (f *fixture) identity(t *testing.T) {
 	settings := f.ca.Settings(t, certs.PKCS12, nil)
 	settings["security.protocol"] = "SSL"
 	Why(t, f.nw, settings, f.addrs["SSL"]).Want(t, "missing-listener", "no address for broker 2")
+}
+
+func (f *fixture) pendingOffset(t *testing.T) {
+	commit := SendOffset(t, f.Client(t), "billing", "orders", 5)
+	defer commit()
+	f.await(t, nil, f.Addr+" --group billing", 0, "", "orders-0 has been pending", "UNSTABLE_OFFSET_COMMIT")
+}
+
+func (f *fixture) advertisedController(t *testing.T) {
+	const bootstrap = "127.0.0.1:1"
+	nw := &Network{Routes: map[string]string{bootstrap: f.Addr, f.Addr: f.ControllerAddr}}
+	Why(t, nw, nil, bootstrap+" --topic orders").Want(t, "controller-listener", "Broker 1 advertises "+f.Addr)
+}
+
+// failedDirectory replaces a log directory with a file, which the broker notices at its next checkpoint.
+func (f *fixture) failedDirectory(t *testing.T) {
+	must.Succeed(t, os.Rename(f.spareDir, f.spareDir+".moved"), os.WriteFile(f.spareDir, nil, 0o600))
+	eventually.NoError(t, func() error {
+		r := Why(t, f.nw, nil, f.Addr+" --topic orders")
+		if !strings.Contains(r.Output, `"cause":"offline-directory","severity":"error"`) ||
+			!strings.Contains(r.Output, f.spareDir+" has failed") || strings.Contains(r.Output, "unclean") {
+			return errors.New(r.Output)
+		}
+		return nil
+	})
 }

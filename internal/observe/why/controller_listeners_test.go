@@ -1,0 +1,71 @@
+package why_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/observe/why"
+	"tidemark/test/harness/connecttest"
+	"tidemark/test/harness/must"
+)
+
+func TestClientOfAControllerListener(t *testing.T) {
+	for name, c := range map[string]struct {
+		software string
+		request  kmsg.Request
+		want     string
+	}{
+		"librdkafka":   {"librdkafka", nil, why.Warning},
+		"old client":   {"other", &kmsg.MetadataRequest{}, why.Warning},
+		"health check": {"other", nil, why.Note},
+		"admin tool":   {"apache-kafka-java", &kmsg.DescribeQuorumRequest{}, ""},
+	} {
+		simulate(t, true, func(t *testing.T, w *fixture) {
+			w.start("tidemark.controller.open=true")
+			w.create(1)
+			conn := must.Value(w.network.DialContext(w.Context(), "tcp", "node1:9093"))
+			defer conn.Close()
+			for _, r := range []kmsg.Request{
+				&kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: c.software, ClientSoftwareVersion: "1"}, c.request} {
+				if r != nil {
+					w.done(conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("shop")).AppendRequest(nil, r, 1)))
+				}
+			}
+			time.Sleep(5 * time.Second)
+			got := ""
+			for _, f := range w.askBroker().Findings {
+				got += f.Severity
+			}
+			if got != c.want {
+				t.Errorf("%s: %+v", name, w.askBroker().Findings)
+			}
+			if w.question.Topics = []string{w.topic}; c.want == why.Warning {
+				w.wantAlarm("controller-listener", `"shop"`, "CONTROLLER of node 1", "127.0.0.1:9092")
+			}
+		})
+	}
+}
+
+func TestBrokerAdvertisesItsControllerListener(t *testing.T) {
+	for _, open := range []string{"true", "false"} {
+		simulate(t, true, func(t *testing.T, w *fixture) {
+			w.startNode("listeners=PLAINTEXT://node1:9092,CONTROLLER://node1:9093",
+				"advertised.listeners=PLAINTEXT://node1:9093", "tidemark.controller.open="+open)
+			connecttest.Why(t, w.network, nil, "node1:9092").Want(t, "controller-listener", "Broker 1 advertises node1:9093")
+			w.wantAlarm("advertised-address", "controller listener CONTROLLER", "Use port 9092")
+		})
+	}
+}
+
+func TestPortMappingMayUseTheNumberOfTheControllerPort(t *testing.T) {
+	simulate(t, false, func(t *testing.T, w *fixture) {
+		w.startNode("listeners=PLAINTEXT://node1:9092,CONTROLLER://127.0.0.1:9093",
+			"controller.quorum.voters=1@127.0.0.1:9093", "advertised.listeners=PLAINTEXT://127.0.0.1:9093")
+		w.wantAlarm("advertised-address", "Without a port mapping")
+		w.address = "node1:9092"
+		w.fetch(11, 0, kib)
+		w.wantNoAlarm()
+	})
+}

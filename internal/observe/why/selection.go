@@ -1,0 +1,151 @@
+package why
+
+import (
+	"slices"
+
+	"tidemark/internal/kafka"
+)
+
+// This file applies the filter of a question to the findings. Nothing else does.
+
+// listing says which questions list a finding that repeats another in other terms.
+type listing int
+
+const (
+	always    listing = iota
+	asDetail          // those that do not summarize by broker
+	inOwnArea         // those that select its area
+)
+
+func (f *Finding) listed(l listing) *Finding {
+	f.listing = l
+	return f
+}
+
+// detailIf returns the listing of a finding that one about a broker may cover.
+func detailIf(covered bool) listing {
+	if covered {
+		return asDetail
+	}
+	return always
+}
+
+type partitionFilter func(kafka.TopicPartition) bool
+
+// otherAreas holds the further areas to which the errors and warnings of a cause belong.
+var otherAreas = map[string][]Area{
+	"controller-unreachable": {Controllers},
+	"offline-directory":      {Disks},
+	"damaged-batch":          {Disks, Lookups},
+	"repair-needs-space":     {Disks},
+	"offline-partition":      {Producers, Lookups},
+	"missing-object":         {Lookups},
+	"remote-read-fails":      {Lookups},
+	"remote-metadata-lost":   {Lookups},
+	"old-timestamps":         {Consumers},
+	"controller-listener":    {Producers, Consumers},
+}
+
+// narrowed reports whether the question is restricted to a group or topics.
+func (q Question) narrowed() bool { return q.Group != "" || len(q.Topics) > 0 }
+
+func (q Question) lists(l listing, a Area) bool {
+	summarizesByBroker := q.covers(Cluster) && !q.narrowed()
+	return l == always || l == asDetail && !summarizesByBroker || l == inOwnArea && q.Area == a
+}
+
+func (q Question) selectsArea(f *Finding) bool {
+	switch {
+	case q.covers(f.Area) || f.Severity != Note && slices.ContainsFunc(otherAreas[f.Cause], q.covers):
+		return true
+	case q.Area == "":
+		return f.Severity == Error || f.Group != ""
+	case q.Area == Producers && f.Cause == "internal-topic":
+		return slices.Contains(f.Affects.Topics, kafka.TransactionsTopic)
+	case q.Area == Producers || q.Area == Consumers:
+		return f.outage && f.Severity == Error
+	}
+	return q.Area == Cluster && slices.ContainsFunc(outages, func(c cause) bool { return c.name == f.Cause })
+}
+
+// selectsScope requires both the group and a topic to be affected. An error in the topic itself is enough, because it
+// may be the reason why the group is not known to read it.
+func (q Question) selectsScope(f *Finding, s Scope) bool {
+	inGroup := q.Group == "" || s.AllGroups || slices.Contains(s.Groups, q.Group)
+	if len(q.Topics) == 0 {
+		return inGroup
+	}
+	return (s.AllTopics || slices.ContainsFunc(s.Topics, q.Matches)) && (inGroup || f.Group == "" && f.Severity == Error)
+}
+
+// diagnose returns the findings for a question with the most urgent first, and the number of errors in other areas.
+func diagnose(cs *clusterState, q Question) (findings []Finding, hiddenErrors int) {
+	all, d := applyRules(cs), newDependencies(cs, q.Group)
+	for i := range all {
+		all[i].Affects = d.scopeOf(&all[i])
+	}
+	linkRootCauses(all)
+
+	var hidden []Finding
+	for _, f := range all {
+		if !q.lists(f.listing, f.Area) || !q.selectsScope(&f, f.Affects) {
+			continue
+		}
+		f.restrictTo(q, d)
+		selected := func(i int) bool { return q.selectsArea(&all[i]) && q.selectsScope(&all[i], all[i].Affects) }
+		switch {
+		case slices.ContainsFunc(f.roots, selected):
+		case q.selectsArea(&f):
+			findings = append(findings, f)
+		case f.Severity == Error && len(f.roots) == 0 && (f.listing == always || q.narrowed()):
+			hidden = append(hidden, f)
+		}
+	}
+	sortByUrgency(findings)
+	return mergeRepeated(findings), len(mergeRepeated(hidden))
+}
+
+// restrictTo bases the text and the severity of a finding on the partitions that the selection depends on. It also
+// releases the cluster state, because reports are cached.
+func (f *Finding) restrictTo(q Question, d *dependencies) {
+	restrict := f.restrict
+	if f.restrict = nil; restrict == nil || !q.narrowed() {
+		return
+	}
+	part := restrict(func(tp kafka.TopicPartition) bool {
+		one := &Finding{Topic: tp.Topic, Partition: tp.Partition, Severity: errorIf(d.cs.stalled[tp])}
+		return q.selectsScope(one, d.scopeOf(one))
+	})
+	if part != nil {
+		part.explainPlaceholders()
+		f.Severity, f.Sentence, f.Advice = part.Severity, part.Sentence, part.Advice
+		f.outage = f.outage && f.Severity != Note
+	}
+}
+
+// mergeRepeated merges the findings for all partitions of a topic that share a cause and a group, and those with the
+// same mergeKey. A finding about a partition also merges into an earlier one with the same cause for a specific group.
+func mergeRepeated(all []Finding) []Finding {
+	merged, at := []Finding{}, map[findingKey]int{}
+	for _, f := range all {
+		key := findingKey{f.Cause, f.Group, f.Topic, -1}
+		if f.mergeKey != "" {
+			key = findingKey{cause: f.Cause + " " + f.mergeKey}
+		} else if f.Partition < 0 {
+			merged = append(merged, f)
+			continue
+		}
+		i, found := at[findingKey{f.Cause, f.Group, f.Topic, f.Partition}]
+		if !found || f.mergeKey != "" {
+			if i, found = at[key]; !found {
+				i, at[key], merged = len(merged), len(merged), append(merged, f)
+			} else if f.Partition >= 0 {
+				merged[i].Others++
+			}
+		}
+		if merged[i].Affects = unionOf(merged[i].Affects, f.Affects); f.Partition >= 0 && f.mergeKey == "" {
+			at[findingKey{f.Cause, "", f.Topic, f.Partition}] = i
+		}
+	}
+	return merged
+}
