@@ -90,7 +90,8 @@ func (ds *Dirs) checkMetadataDir(metaDir logdir.Directory) error {
 func (ds *Dirs) checkNodeID() error {
 	if m, found := ds.logs.Identity(); found && m.NodeID != ds.node {
 		return ds.Refuse("configured node.id %d does not match node.id %d in meta.properties: if you moved your data, "+
-			"make sure your configured node.id matches, or change the stored one with tidemark log adopt", ds.node, m.NodeID)
+			"make sure your configured node.id matches, or change the stored one with tidemark log adopt%s", ds.node,
+			m.NodeID, leftoverAdvice)
 	}
 	return nil
 }

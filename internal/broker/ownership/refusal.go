@@ -61,6 +61,9 @@ func (ds *Dirs) RefuseReplay(err error) error {
 	if errors.Is(err, quorum.ErrNotSoleVoter) {
 		return ds.Refuse("%w%s", err, quorumAdvice+joinAdvice)
 	}
+	if errors.Is(err, quorum.ErrOtherVoters) {
+		return ds.Refuse("%w%s", err, leftoverAdvice)
+	}
 	return ds.Refuse("%w", err)
 }
 
@@ -90,6 +93,9 @@ func FormatCommand(clusterID string) string {
 
 const quorumAdvice = "\nif this node is one of several controllers, list them all in controller.quorum.voters or " +
 	"controller.quorum.bootstrap.servers, as on the others"
+
+const leftoverAdvice = "\nif the directories only hold the unused single node that the package starts when it is " +
+	"installed, empty them"
 
 const joinAdvice = "\nif this node is a broker of a cluster, pass its server.properties with --config, or --join"
 

@@ -91,7 +91,8 @@ func (l *load) produce(ctx context.Context) {
 
 // consume allows records to repeat, because a group resumes from its last commit after a rebalance.
 func (l *load) consume(ctx context.Context) {
-	consumer := l.client(kgo.ConsumeTopics(loadTopic), kgo.ConsumerGroup(loadGroup), kgo.FetchMaxWait(500*time.Millisecond))
+	consumer := l.client(kgo.ConsumeTopics(loadTopic), kgo.ConsumerGroup(loadGroup),
+		kgo.FetchMaxWait(500*time.Millisecond))
 	defer consumer.Close()
 	for ctx.Err() == nil {
 		for _, r := range consumer.PollFetches(ctx).Records() {

@@ -147,6 +147,9 @@ func (s *sample) command(args ...string) []string {
 	return append([]string{"KAFKA_OPTS=" + s.values["KRB"] + " " + s.jaas, proc.Tidemark(s.t)}, args...)
 }
 
+// unusableProbeUser matches the warning about the user that client creates, in a sample without SCRAM.
+var unusableProbeUser = regexp.MustCompile(`level=WARN msg="SCRAM users cannot authenticate.* number=1 first=sam\n`)
+
 func (s *sample) start(starts bool, want string) {
 	if s.broker != nil {
 		s.broker.Stop(s.t)
@@ -155,7 +158,8 @@ func (s *sample) start(starts bool, want string) {
 	started := logs(s.t, s.broker, ready)
 	log := s.broker.Log()
 	if started != starts || !started && s.broker.Stop(s.t) != 1 || !regexp.MustCompile("(?s)"+want).MatchString(log) ||
-		want == "" && strings.Contains(log, "level=WARN") || strings.Contains(log, "topsecret") {
+		want == "" && strings.Contains(unusableProbeUser.ReplaceAllString(log, ""), "level=WARN") ||
+		strings.Contains(log, "topsecret") {
 		s.t.Errorf("want a start: %t, with %q; got:\n%s", starts, want, log)
 	}
 	if started != starts {

@@ -88,3 +88,18 @@ func TestSCRAMBetweenNodes(t *testing.T) {
 	j.follow("cluster.md", "Check the cluster")
 	j.stopCluster()
 }
+
+// TestClusterGuideAfterASingleNode covers an operator who has installed the package without masking the service.
+func TestClusterGuideAfterASingleNode(t *testing.T) {
+	t.Parallel()
+	j := newJourney(t)
+	j.follow("cluster.md", "Create the certificates")
+	for _, m := range j.voters[:2] {
+		m.configure("log.dirs=/var/lib/tidemark\nlisteners=PLAINTEXT://kafka1:9092")
+		m.emulate("apt install ./tidemark-amd64.deb")
+		mustLog(t, m.service, ready)
+		m.stop()
+		m.follow("cluster.md", "1.")
+		m.await("! tidemark serve --check --config /etc/tidemark/server.properties", "… is installed, empty them …")
+	}
+}
