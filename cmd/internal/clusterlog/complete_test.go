@@ -154,6 +154,20 @@ func TestCostOfATimeRangeOnKafka(t *testing.T) {
 	})
 }
 
+func TestMarkerDoesNotEndATimeRange(t *testing.T) {
+	simulate(t, func(t *testing.T, b *fakeBroker) {
+		b.write(7, 100<<10, 10)
+		b.append(must.Value(record.EndTxnMarker(b.options(7), 99, record.EndTxn{Commit: true})))
+		b.write(-1, 100<<10, 20, 99, 99, 99, 99)
+		p := b.open()[0]
+		q := since(p, 1)
+		q.Latest, p.cluster.MaxLateness = 50, new(time.Duration)
+		if got := must.Value(read(p, q)); !slices.Contains(got, 2) || slices.Contains(got, 6) {
+			t.Errorf("got %v", got)
+		}
+	})
+}
+
 func TestIdleLogIsNotScannedWithOldListOffsets(t *testing.T) {
 	simulate(t, func(t *testing.T, b *fakeBroker) {
 		b.versions = kversion.V2_1_0()

@@ -78,16 +78,20 @@ func (s *stream) endOfTime() (int64, error) {
 	if s.next >= s.end || s.query.Latest < 0 || s.query.Latest >= math.MaxInt64-lateness {
 		return none, nil
 	}
-	found, err := s.listOffset(s.query.Latest + lateness + 1)
+	ms := s.query.Latest + lateness + 1
+	found, err := s.listOffset(ms)
 	if errors.Is(err, errUnsupported) {
 		return none, nil
 	}
-	if err != nil || found.offset < 0 || found.offset >= s.end ||
-		human.InFuture(found.timestamp, c.env.Now().UnixMilli()) { // that shows a wrong clock, not the passing of time
+	if err != nil || found.offset < 0 || found.offset >= s.end {
 		return none, err
 	}
+	late := s.firstDataBatch(found.offset, ms)
+	if late == nil || human.InFuture(late.MaxTimestamp, c.env.Now().UnixMilli()) { // that only shows a wrong clock
+		return none, nil
+	}
 	if c.MaxLateness == nil {
-		if !s.hasAppendTime(found.offset) || !s.hasAppendTime(s.info.End-1) { // the topic's config may have changed
+		if late.TimestampType() != record.LogAppendTime || !s.hasAppendTime(s.info.End-1) { // the config may have changed
 			return none, nil
 		}
 		c.appendTimeNote.Do(func() {
@@ -95,7 +99,21 @@ func (s *stream) endOfTime() (int64, error) {
 				"order by at most %s\n", s.name.Topic, appendTimeLateness)
 		})
 	}
-	return found.offset, nil
+	return late.NextOffset(), nil
+}
+
+// firstDataBatch tries a few batches from an offset for a record at or after ms. A transaction marker does not count,
+// because it has the broker's time even if the records are much older.
+func (s session) firstDataBatch(offset, ms int64) *record.Header {
+	const maxBatches = 8
+	for i := 0; i < maxBatches && offset < s.info.End; i++ {
+		h, _ := s.headerAt(offset) // the scan reports the error
+		if h == nil || !h.IsControl() && h.MaxTimestamp >= ms {
+			return h
+		}
+		offset = h.NextOffset()
+	}
+	return nil
 }
 
 // hasAppendTime leaves errors to the scan, which then reads the same offset.
