@@ -183,7 +183,7 @@ func (o *options) printCoverage(r *why.Report) {
 	w := o.env.Stderr
 	fmt.Fprint(w, summaryLine(r))
 	if r.HiddenErrors > 0 {
-		fmt.Fprintf(w, " --about hides %s in other areas.", numFmt.Count(int64(r.HiddenErrors), "error"))
+		fmt.Fprintf(w, " The filter hides %s that may be related.", numFmt.Count(int64(r.HiddenErrors), "error"))
 	}
 	if r.HiddenNotes > 0 {
 		fmt.Fprintf(w, " --all adds %s.", numFmt.Count(int64(r.HiddenNotes), "note"))

@@ -86,7 +86,8 @@ type Summary struct {
 	Bytes       int64  `json:"bytes"`
 	BytesRead   int64  `json:"bytesRead"`
 	HiddenNotes int    `json:"hiddenNotes"`
-	// HiddenErrors counts the errors that were found for the selected group and topics, but in other areas.
+	// HiddenErrors counts the unlisted errors that may affect the selected group and topics: those in other areas, and
+	// those of groups whose topics are unknown.
 	HiddenErrors int `json:"hiddenErrors,omitempty"`
 	// Brokers is zero for directories and read-only brokers, and in the report of an older release.
 	Brokers BrokerCount `json:"brokers,omitzero"`

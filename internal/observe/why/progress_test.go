@@ -112,6 +112,7 @@ func TestConsumerThatExceedsEveryPollInterval(t *testing.T) {
 			w.start(idleCleaner)
 			w.create(1)
 			w.write(ago(0), 20, 10)
+			w.send(&kmsg.MetadataRequest{Version: 8, Topics: []kmsg.MetadataRequestTopic{{Topic: &w.topic}}})
 			for i := range int64(4) {
 				m := w.join(nil)
 				if !w.faulty {

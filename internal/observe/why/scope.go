@@ -139,19 +139,41 @@ func (d *dependencies) scopeOf(f *Finding) Scope {
 			all = append(all, Scope{Groups: d.readers[topic]})
 		}
 	}
+	if d.hasUnknownTopics(f) {
+		all = append(all, d.lookedUpBy(f.Group))
+	}
 	if f.Group != "" {
 		all = append(all, Scope{Groups: []string{f.Group}})
 	}
 	if len(topics) == 0 {
 		for _, id := range unionOf(all...).Groups {
-			// A group that cannot join has not revealed its subscription.
-			all = append(all, Scope{Topics: d.topics[id], AllTopics: len(d.topics[id]) == 0 && f.Severity == Error})
+			all = append(all, Scope{Topics: d.topics[id]})
 		}
 	}
 	if s := unionOf(all...); !s.empty() || f.Severity != Error {
 		return s
 	}
 	return wholeCluster
+}
+
+// hasUnknownTopics reports whether a finding is an error of a group whose subscription is unknown, as when it cannot
+// join.
+func (d *dependencies) hasUnknownTopics(f *Finding) bool {
+	return f.Severity == Error && f.Group != "" && f.Topic == "" && len(d.topics[f.Group]) == 0
+}
+
+// lookedUpBy returns the topics whose metadata the recent clients of a group have requested. There may be more.
+func (d *dependencies) lookedUpBy(id string) (s Scope) {
+	for _, lookup := range d.cs.incidents {
+		usesGroup := func(in incident.Incident) bool {
+			return in.Resource == auth.Group(id) && in.ClientID == lookup.ClientID && in.Host == lookup.Host
+		}
+		if lookup.Kind == incident.Lookup && lookup.Resource.Type == auth.TopicType &&
+			slices.ContainsFunc(d.cs.incidents, usesGroup) {
+			s = unionOf(s, Scope{Topics: []string{lookup.Resource.Name}})
+		}
+	}
+	return s
 }
 
 // dependents returns what depends on a partition of an internal topic. blocked means that it cannot be used.

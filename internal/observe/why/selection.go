@@ -68,17 +68,17 @@ func (q Question) selectsArea(f *Finding) bool {
 	return q.Area == Cluster && slices.ContainsFunc(outages, func(c cause) bool { return c.name == f.Cause })
 }
 
-// selectsScope requires both the group and a topic to be affected. An error in the topic itself is enough, because it
-// may be the reason why the group is not known to read it.
+// selectsScope requires both the group and a topic to be affected. An error of the whole group or of the topic itself
+// is enough, because it may be the reason why the group is not known to read the topic.
 func (q Question) selectsScope(f *Finding, s Scope) bool {
 	inGroup := q.Group == "" || s.AllGroups || slices.Contains(s.Groups, q.Group)
-	if len(q.Topics) == 0 {
+	if len(q.Topics) == 0 || q.Group != "" && f.Group == q.Group && f.Topic == "" && f.Severity == Error {
 		return inGroup
 	}
 	return (s.AllTopics || slices.ContainsFunc(s.Topics, q.Matches)) && (inGroup || f.Group == "" && f.Severity == Error)
 }
 
-// diagnose returns the findings for a question with the most urgent first, and the number of errors in other areas.
+// diagnose returns the findings for a question with the most urgent first, and [Summary.HiddenErrors].
 func diagnose(cs *clusterState, q Question) (findings []Finding, hiddenErrors int) {
 	all, d := applyRules(cs), newDependencies(cs, q.Group)
 	for i := range all {
@@ -88,7 +88,13 @@ func diagnose(cs *clusterState, q Question) (findings []Finding, hiddenErrors in
 
 	var hidden []Finding
 	for _, f := range all {
-		if !q.lists(f.listing, f.Area) || !q.selectsScope(&f, f.Affects) {
+		if !q.lists(f.listing, f.Area) {
+			continue
+		}
+		if !q.selectsScope(&f, f.Affects) {
+			if q.Group == "" && len(f.roots) == 0 && d.hasUnknownTopics(&f) {
+				hidden = append(hidden, f)
+			}
 			continue
 		}
 		f.restrictTo(q, d)

@@ -170,3 +170,15 @@ func TestMergePrefersTheRootCauseFromTheLogs(t *testing.T) {
 		t.Errorf("%+v", all)
 	}
 }
+
+func TestErrorOfAGroupWithUnknownTopicsIsCounted(t *testing.T) {
+	m := newMadeUp(t)
+	m.topic("a", ids(1, 2, 3), ids(1, 2, 3))
+	m.happens(incident.Subject{Kind: incident.Denied, Resource: auth.Group("g")})
+	if r := m.ask(why.Question{Topics: []string{"a"}}); hasAlarm(r, "") || r.HiddenErrors != 1 {
+		t.Errorf("%+v", r)
+	}
+	if r := m.ask(why.Question{Group: "g", Topics: []string{"a"}}); !hasAlarm(r, "acl") {
+		t.Errorf("%+v", r)
+	}
+}
