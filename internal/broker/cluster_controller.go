@@ -189,8 +189,8 @@ func (c *clusterController) dryRun() {
 	b := c.base
 	control.WarnOfStoredMinISR(b.log, b.settings.Static(), c.found.Image)
 	if !c.found.Alone {
-		b.dry.Skip("the other controllers, and metadata that only they have", "that requires joining the quorum; the "+
-			"checks used this node's copy of the metadata")
+		b.dry.Skip("topics and configs that only the other controllers know", "the directories and stored configs were "+
+			"checked against this node's copy of the metadata")
 	}
 }
 
