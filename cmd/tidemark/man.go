@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -212,17 +213,23 @@ func (p *roff) flags(c *cobra.Command) {
 		if f.Shorthand != "" {
 			name = "-" + f.Shorthand + ", " + name
 		}
-		kind, help := pflag.UnquoteUsage(f)
+		kind, help := describeFlag(f)
 		if kind != "" {
 			name += " " + kind
-		}
-		if f.DefValue != "" && f.DefValue != "false" && f.DefValue != "[]" && f.DefValue != "0" {
-			help += fmt.Sprintf(" (default %s)", f.DefValue)
 		}
 		p.option(name, help)
 	}
 	c.NonInheritedFlags().VisitAll(each)
 	c.InheritedFlags().VisitAll(each)
+}
+
+// describeFlag returns the name of a flag's argument, and its help text with any default value.
+func describeFlag(f *pflag.Flag) (argument, help string) {
+	argument, help = pflag.UnquoteUsage(f)
+	if !slices.Contains([]string{"", "false", "[]", "0", "0s"}, f.DefValue) {
+		help += fmt.Sprintf(" (default %s)", f.DefValue)
+	}
+	return argument, help
 }
 
 // toolOptions lists the options of one of Kafka's tools.
