@@ -65,7 +65,7 @@ func decodeJSONEscape(data []byte) (r rune, size int) {
 	return '\\', 1
 }
 
-// escapedCodeUnit returns the value of the \u0000 at the start of data, or -1.
+// escapedCodeUnit returns the value of the \u escape at the start of data, or -1.
 func escapedCodeUnit(data []byte) rune {
 	if len(data) < unicodeEscapeBytes || data[0] != '\\' || data[1] != 'u' {
 		return -1
