@@ -44,13 +44,7 @@ func (e *execution) reportProgress(s *snapshot) {
 		left += m.Bytes
 	}
 	for _, m := range e.activeMoves() {
-		id, lag := idOf(m), int64(0)
-		for _, replica := range adding(m) {
-			lag += s.remaining(id, findBroker(s.brokers, replica))
-		}
-		if s.partitions[id].Leader < 0 {
-			lag = m.Bytes
-		}
+		lag := s.lag(m)
 		left, totalLag = left+min(lag, m.Bytes), totalLag+lag
 	}
 	e.out.showProgress(max(0, p.moves-len(e.queue)-len(e.active)), p.moves, p.bytes-left, p.bytes)
@@ -61,6 +55,17 @@ func (e *execution) reportProgress(s *snapshot) {
 			"the throttle allows, %s, and otherwise check the brokers' logs",
 			human.List(sortedNames(idsOf(e.activeMoves()))), human.FormatBytes(totalLag), e.throttleAdvice())
 	}
+}
+
+// lag returns the bytes that a move still has to copy. A poll may have no sizes for one that is offline or canceled.
+func (s *snapshot) lag(m move) (bytes int64) {
+	if p := s.partitions[idOf(m)]; p.Leader < 0 || sameBrokers(p.Replicas, m.From) {
+		return m.Bytes
+	}
+	for _, replica := range adding(m) {
+		bytes += s.remaining(idOf(m), findBroker(s.brokers, replica))
+	}
+	return bytes
 }
 
 func (e *execution) throttleAdvice() string {

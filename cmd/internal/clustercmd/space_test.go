@@ -96,6 +96,16 @@ func TestAdmittedMovesCountOnTheSameHost(t *testing.T) {
 	}
 }
 
+func TestCanceledMoveIsNotProgress(t *testing.T) {
+	m, running, canceled := copyOf("a"), twoBrokers("a", disk("/x", 600, sizes{"a": 100})), twoBrokers("")
+	m.Bytes = 400
+	running.partitions[idOf(m)] = kmsg.MetadataResponseTopicPartition{Leader: 1, Replicas: m.To, ISR: m.From}
+	clear(canceled.brokers[0].logs) // a poll asks only for the logs of running and queued moves
+	if before, after := running.lag(m), canceled.lag(m); before != 300 || after != 400 {
+		t.Errorf("%d bytes are left before the cancellation and %d after it, want 300 and 400", before, after)
+	}
+}
+
 func TestShortages(t *testing.T) {
 	both, a, c := sizes{"a": 0, "c": 0}, sizes{"a": 0}, sizes{"c": 0}
 	silent, tiered := twoBrokers("ac"), twoBrokers("ac", disk("/x", 200, both))
