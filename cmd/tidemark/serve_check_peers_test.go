@@ -138,6 +138,7 @@ func TestCheckPeersFindsMistakes(t *testing.T) {
 		before := state()
 		expectMistakesToFail(t, ca, o)
 		expectMistakesToFail(t, ca, joining)
+		expectCheck(t, o, props{"super.users": "User:admin;User:alice"}, 1, "CONTROLLER would deny User:node")
 
 		if after := state(); after != before {
 			t.Errorf("the checks changed the cluster from %s to %s", before, after)
@@ -186,8 +187,30 @@ func TestCheckPeersWithCertificatesAndPlain(t *testing.T) {
 		time.Sleep(time.Second)
 		expectCheck(t, o, nil, 0)
 		expectCheck(t, o, ca.Settings(t, certs.PEM, ca.Issue(t, "other")), 1, "super.users on voter 1")
-		expectCheck(t, o, props{"listener.name.controller.ssl.client.auth": ""}, 1, "User:ANONYMOUS")
+		expectCheck(t, o, props{"listener.name.controller.ssl.client.auth": ""}, 1, "User:ANONYMOUS",
+			"ssl.client.auth")
 		expectCheck(t, o, props{key: login + ` user_node="x";`}, 1, "this node at", key)
+	})
+}
+
+func TestCheckWarnsIfOnlyOtherNodesAreSuperUsers(t *testing.T) {
+	brokertest.Simulate(t, func(t *testing.T) {
+		ca := certs.NewCA(t)
+		nodes := securedTrio(t, ca)
+		for id, n := range nodes {
+			own := ca.Settings(t, certs.PEM, ca.Issue(t, fmt.Sprint("node", id)))
+			maps.Copy(own, props{protocolMap: "PLAINTEXT:PLAINTEXT,INTERNAL:SSL,CONTROLLER:SSL", "ssl.client.auth": "required",
+				"super.users": fmt.Sprintf("User:CN=node%d;User:CN=node%d", (id+1)%3, (id+2)%3)})
+			n.Options = changed(n.Options, own)
+		}
+		nodes.Start()
+		time.Sleep(time.Second)
+		o := nodes[0].Options
+		expectCheck(t, o, nil, 0, "warning: this node at", "User:CN=node0")
+		expectCheck(t, o, props{"super.users": "User:CN=node1"}, 1, "super.users on this node")
+		nodes[0].Stop()
+		time.Sleep(5 * time.Second)
+		expectCheck(t, o, nil, 0, "warning: this node at", "User:CN=node0")
 	})
 }
 

@@ -26,11 +26,13 @@ var ErrRejected = errors.New("the node cannot work with its peers")
 // Status is the outcome of trying a peer. The values are documented output.
 type Status string
 
-// NotReached includes a peer that responds, but cannot verify the node's credentials yet.
+// NotReached includes a peer that responds, but cannot verify the node's credentials yet. Warning applies only to
+// the node's own listeners.
 const (
 	Accepted   Status = "accepted"
 	Rejected   Status = "rejected"
 	NotReached Status = "not reached"
+	Warning    Status = "warning"
 )
 
 // Result describes one listener of a peer.

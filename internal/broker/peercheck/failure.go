@@ -36,6 +36,8 @@ const (
 	Starting
 	WrongCluster
 	NotAuthorized
+	NotAuthenticated     // the node's own listener treats every peer as anonymous, and denies it
+	OnlyOthersAuthorized // the node's own listener denies its principal, but may allow those of the peers
 )
 
 // Failure is the first step that fails on the way to a peer.
@@ -59,6 +61,8 @@ func (p probe) result() Result {
 	switch p.failure.Cause {
 	case NoResponse, UsersNotLoaded, Starting:
 		r.Status = NotReached
+	case OnlyOthersAuthorized:
+		r.Status = Warning
 	case WrongAddress, WrongCluster:
 		if p.source == "" { // the address of a stopped peer may have been reused
 			r.Status, r.Setting = NotReached, ""
@@ -102,7 +106,12 @@ func (p probe) setting() string {
 		return "the KafkaServer section of the JAAS file"
 	case WrongCluster:
 		return p.source + ", and cluster.id in meta.properties"
-	case NotAuthorized:
+	case NotAuthenticated: // adding the anonymous user to super.users would give everyone full access
+		if p.dialer.TLS != nil {
+			return s.Key("ssl.client.auth")
+		}
+		return p.listener + " in listener.security.protocol.map"
+	case NotAuthorized, OnlyOthersAuthorized:
 		return "super.users on " + p.name
 	}
 	return ""

@@ -30,7 +30,7 @@ func (c *checker) probeSelf(ctx context.Context, peers []probe) []probe {
 	if i < 0 {
 		return nil
 	}
-	p := probe{target: target{channel: ch, name: "this node", address: all[i].Advertised.Address()}}
+	p := probe{target: target{channel: ch, name: "this node", id: c.self, address: all[i].Advertised.Address()}}
 	if listed := settings.Controllers(c.Config.Broker()).Voters[c.self]; ch.toController && listed != "" {
 		p.address, p.source = listed, votersKey
 	}
@@ -64,14 +64,47 @@ func (c *checker) checkOwnListener(ctx context.Context, l *listeners.Listener, t
 			return c.skipListener(t, "the node's own credentials could not be verified: "+err.Error())
 		}
 	}
+	return c.checkOwnPrincipal(ctx, t, principal, len(peers))
+}
+
+// checkOwnPrincipal decides whether it matters that the listener denies the node's principal. Tidemark does not need
+// the permission on its own listeners, so it matters only if a peer has the same principal. That is assumed if too few
+// others are allowed, or if the running node still allows this one.
+func (c *checker) checkOwnPrincipal(ctx context.Context, t target, principal auth.Principal, peers int) *Failure {
+	if c.ACLs == nil {
+		return nil
+	}
+	authorizer := auth.NewAuthorizer(auth.Options{Settings: c.ACLs})
+	access.ACLs{Authorizer: authorizer, Settings: c.ACLs, Log: slog.New(slog.DiscardHandler)}.Load(c.Image)
+	denial := "listener " + t.listener + " would deny " + principal.String() + " ClusterAction on the cluster"
+	enough := min(peers, 2) // several peers may share a principal, but a single one is usually the administrator's
 	switch {
-	case c.allowsClusterAction(principal):
+	case mayUseClusterAction(authorizer, principal):
 		return nil
 	case !c.UpToDate && !c.hasJoined():
 		return c.skipListener(t, principal.String()+" is not in super.users, and the node has no copy of the ACLs yet")
+	case principal == auth.Anonymous:
+		return failf(NotAuthenticated, "%s, and does not authenticate the other nodes.", denial)
+	case c.countAllowedPrincipals(authorizer) < enough, c.probe(ctx, t).failure == nil:
+		return failf(NotAuthorized, "%s, which the nodes need.", denial)
 	}
-	return failf(NotAuthorized, "listener %s would deny %s ClusterAction on the cluster, which the nodes need.", l.Name,
-		principal)
+	return failf(OnlyOthersAuthorized, "%s. That works only if no other node has this principal.", denial)
+}
+
+// countAllowedPrincipals counts the super users and the principals to which an ACL grants ClusterAction.
+func (c *checker) countAllowedPrincipals(authorizer *auth.Authorizer) int {
+	allowed := map[string]bool{}
+	for _, principal := range c.ACLs.SuperUsers {
+		allowed[principal.String()] = true
+	}
+	for acl := range authorizer.ACLs() {
+		if acl.Type == auth.ClusterType && acl.Permission == auth.Allow &&
+			(acl.Operation == auth.ClusterAction || acl.Operation == auth.All) {
+			allowed[acl.Principal] = true
+		}
+	}
+	delete(allowed, auth.Anonymous.String())
+	return len(allowed)
 }
 
 func (c *checker) skipListener(t target, why string) *Failure {
@@ -102,13 +135,8 @@ func (c *checker) hasJoined() bool {
 	return false
 }
 
-// allowsClusterAction accepts an ACL for any host, because the peers' source addresses are unknown.
-func (c *checker) allowsClusterAction(principal auth.Principal) bool {
-	if c.ACLs == nil {
-		return true
-	}
-	authorizer := auth.NewAuthorizer(auth.Options{Settings: c.ACLs})
-	access.ACLs{Authorizer: authorizer, Settings: c.ACLs, Log: slog.New(slog.DiscardHandler)}.Load(c.Image)
+// mayUseClusterAction accepts an ACL for any host, because the peers' source addresses are unknown.
+func mayUseClusterAction(authorizer *auth.Authorizer, principal auth.Principal) bool {
 	hosts := []string{""}
 	for acl := range authorizer.ACLs() {
 		if acl.Type == auth.ClusterType {
