@@ -28,7 +28,12 @@ type File struct {
 func Read(name string) (*File, error) { return read(name, (*File).translate) }
 
 // ReadForHTTPS is like [Read], but translates only the TLS settings, regardless of security.protocol.
-func ReadForHTTPS(name string) (*File, error) { return read(name, (*File).TranslateTLS) }
+func ReadForHTTPS(name string) (*File, error) {
+	return read(name, func(f *File) error {
+		f.translateTLSOrWarn()
+		return nil
+	})
+}
 
 func read(name string, translate func(*File) error) (*File, error) {
 	data, err := textfile.ReadBytes(name)
@@ -57,12 +62,13 @@ func (f *File) translate() (err error) {
 		f.ignore("security.protocol is PLAINTEXT", slices.Concat(saslCredentials, tlsStores)...)
 	case "SSL":
 		f.ignore("security.protocol is SSL instead of SASL_SSL", saslCredentials...)
-		err = f.TranslateTLS()
+		f.translateTLSOrWarn()
 	case "SASL_PLAINTEXT":
 		f.ignore("security.protocol is SASL_PLAINTEXT instead of SASL_SSL", tlsStores...)
 		err = f.translateSASL()
 	case "SASL_SSL":
-		err = cmp.Or(f.TranslateTLS(), f.translateSASL())
+		f.translateTLSOrWarn()
+		err = f.translateSASL()
 	default:
 		err = errors.New("security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, without quotes or a comment")
 	}

@@ -22,7 +22,8 @@ var (
 	tlsStores    = slices.Concat(caKeys, identityKeys, truststores, keystores)
 )
 
-// TranslateTLS adds Java's equivalents of librdkafka's ssl.* settings.
+// TranslateTLS adds Java's equivalents of librdkafka's ssl.* settings. If it cannot read a certificate or key, it still
+// translates the rest.
 func (f *File) TranslateTLS() error {
 	const hostCheck, verification = "ssl.endpoint.identification.algorithm", "enable.ssl.certificate.verification"
 	if strings.EqualFold(f.text(hostCheck), "none") {
@@ -35,16 +36,26 @@ func (f *File) TranslateTLS() error {
 	if !strings.Contains(f.text("ssl.cipher.suites"), "_") {
 		f.ignore("OpenSSL's cipher names are not supported", "ssl.cipher.suites")
 	}
-	if !f.overridden(caKeys, truststores...) {
-		certificates, err := f.pem("ssl.ca")
-		if err != nil {
-			return err
-		}
-		if certificates != "" {
-			f.Settings["ssl.truststore.type"], f.Settings["ssl.truststore.certificates"] = "PEM", certificates
-		}
+	return cmp.Or(f.translateCA(), f.translateIdentity())
+}
+
+// translateTLSOrWarn accepts unusable librdkafka settings, because the file may work for a Java client, which ignores
+// them.
+func (f *File) translateTLSOrWarn() {
+	if err := f.TranslateTLS(); err != nil {
+		f.warn("%v; continuing without this setting", err)
 	}
-	return f.translateIdentity()
+}
+
+func (f *File) translateCA() error {
+	if f.overridden(caKeys, truststores...) {
+		return nil
+	}
+	certificates, err := f.pem("ssl.ca")
+	if certificates != "" {
+		f.Settings["ssl.truststore.type"], f.Settings["ssl.truststore.certificates"] = "PEM", certificates
+	}
+	return err
 }
 
 func (f *File) translateIdentity() error {
