@@ -28,8 +28,9 @@ The formats are:
 The filter --key-equals takes a whole key as literal text, and --key-hex takes its bytes in
 hex. Both use the key index where there is one. The filters --key and --grep take regular
 expressions, and also match binary data in the common notations: 0x00c8, "00 c8", Base64, or a
-quoted string with escapes. A warning reports the first record that would match only as
-literal text or in another notation.
+quoted string with escapes. They match JSON both as stored and with its escapes decoded, so
+a/b finds "a\/b". A warning reports the first record that would match only as literal text or in
+another notation.
 
 With --newest, cat prints only the newest matching record of the key in each topic, even if it
 is a tombstone. That is the record with the highest offset in its partition. If several
