@@ -1,7 +1,9 @@
 package logcmd
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
 	"tidemark/internal/human/printable"
 	"tidemark/internal/kafka"
@@ -22,6 +24,15 @@ type topicKeys struct {
 	term    *inspect.Term
 	subject string // set if only its schemas were used
 	scans   []partitionScan
+	matched bool
+}
+
+// needsSample is false if a search for the stored bytes has found the key through indexes alone. A sample could then
+// download as much from object storage as the whole search.
+func (t *topicKeys) needsSample() bool {
+	return !t.matched || slices.ContainsFunc(t.scans, func(s partitionScan) bool {
+		return s.registry != nil || s.wanted.Usage.Unindexed.Load() > 0 || s.wanted.Usage.ScannedBytes.Load() > 0
+	})
 }
 
 // maxKeySamples limits the partitions of a topic that are tried for a record with a key.
@@ -38,6 +49,19 @@ func (k *keySearch) prepare(s partitionScan) partitionScan {
 	}
 	topic.scans = append(topic.scans, s)
 	return s
+}
+
+// run calls read, and notes whether it has found the key.
+func (k *keySearch) run(s partitionScan, read func(partitionScan) error) error {
+	if k.text == nil {
+		return read(s)
+	}
+	s.wanted.State = cmp.Or(s.wanted.State, new(inspect.CatState))
+	err := read(s)
+	if s.wanted.State.Records > 0 {
+		k.topic(s).matched = true
+	}
+	return err
 }
 
 func (k *keySearch) topic(s partitionScan) *topicKeys {
@@ -59,6 +83,7 @@ func (k *keySearch) topic(s partitionScan) *topicKeys {
 
 // reportSkipped checks one key of each topic. It runs after the search, so that it does not delay the results.
 func (k *keySearch) reportSkipped() {
+	decoded := false
 	for _, topic := range k.topics {
 		var skipped []partitionScan
 		for _, s := range topic.scans {
@@ -66,9 +91,10 @@ func (k *keySearch) reportSkipped() {
 				skipped = append(skipped, s)
 			}
 		}
-		if len(skipped) == 0 || kafka.IsInternalTopic(skipped[0].target.Topic) {
+		if len(skipped) == 0 || kafka.IsInternalTopic(skipped[0].target.Topic) || !topic.needsSample() {
 			continue
 		}
+		decoded = decoded || skipped[0].registry != nil
 		if topic.subject != "" {
 			fmt.Fprintf(k.env.Stderr, "note: the key was looked up only with the schemas of the subject %s; if the topic "+
 				"uses others too, search with --key\n", printable.Line(topic.subject))
@@ -78,6 +104,10 @@ func (k *keySearch) reportSkipped() {
 				break
 			}
 		}
+	}
+	if decoded { // a sample says nothing about the other records
+		fmt.Fprintln(k.env.Stderr, "note: the lookup skips keys with an unknown schema or an unusual encoding; "+
+			"to decode every key, search with --key")
 	}
 }
 

@@ -63,7 +63,7 @@ func (o *options) scanEach(what string, args []string, in input, a catOptions, r
 			defer func() { explanations = append(explanations, explainScan(t, s.wanted.Usage, cost())) }()
 		}
 		s, err := scanOf(t)
-		return cmp.Or(err, read(s))
+		return cmp.Or(err, keys.run(s, read))
 	})
 	if err == nil {
 		keys.reportSkipped()
