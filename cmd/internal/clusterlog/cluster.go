@@ -47,9 +47,9 @@ type Options struct {
 
 // Cluster is a connection to a cluster. It is safe for concurrent use.
 type Cluster struct {
-	Options                   // may be changed before the first read
-	largeScan, appendTimeNote sync.Once
-	following, caughtUp       atomic.Bool // see Follow
+	Options             // may be changed before the first read
+	largeScan           sync.Once
+	following, caughtUp atomic.Bool // see Follow
 
 	ctx      context.Context
 	cancel   context.CancelFunc

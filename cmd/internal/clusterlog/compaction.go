@@ -82,24 +82,32 @@ func (s *stream) searchAndContinue() error {
 
 // cleanupPolicy caches the config of a topic.
 type cleanupPolicy struct {
-	request     sync.Once
-	done        chan struct{}
-	onlyDeletes bool
+	request         sync.Once
+	done            chan struct{}
+	known, compacts bool
 }
 
 // mayBeCompacted is also true if the config is unknown, as it is to a user with only Read permission.
 func (s session) mayBeCompacted() bool {
+	policy := s.cleanupPolicy()
+	return policy.compacts || !policy.known
+}
+
+// IsCompacted reports whether the leader states that the cleanup.policy of the topic includes compaction.
+func (p *Partition) IsCompacted() bool { return p.newSession().cleanupPolicy().compacts }
+
+func (s session) cleanupPolicy() *cleanupPolicy {
 	policy := &s.cluster.metadata.topics[s.name.Topic].policy
 	policy.request.Do(func() {
 		policy.done = make(chan struct{})
 		s.cluster.running.Go(func() {
 			defer close(policy.done)
 			value := s.topicConfig("cleanup.policy")
-			policy.onlyDeletes = value != nil && !strings.Contains(*value, "compact")
+			policy.known, policy.compacts = value != nil, value != nil && strings.Contains(*value, "compact")
 		})
 	})
 	<-policy.done
-	return !policy.onlyDeletes
+	return policy
 }
 
 // topicConfig returns nil if the leader does not report the config.

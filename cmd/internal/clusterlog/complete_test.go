@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -67,6 +68,36 @@ func TestUnconfirmedGapAtTheEnd(t *testing.T) {
 		if err := p.ReadAll(everything(p), func([]byte) error { return nil }); !errors.Is(err, ErrNoRecords) {
 			t.Errorf("got %v", err)
 		}
+	})
+}
+
+func TestBackwardSearchWaitsOnceForAGap(t *testing.T) {
+	simulate(t, func(t *testing.T, b *fakeBroker) {
+		b.write(-1, 1, 1, 2)
+		b.end, b.partitions = 1000, 3
+		var tails []*inspect.Tail
+		for _, p := range b.open() {
+			tails = append(tails, inspect.NewTail(nil, p.target(), commitlog.Config{}, inspect.CatOptions{}, nil, 1))
+		}
+		defer within(t, 90*time.Second)()
+		inspect.FindLast(tails...)
+		for _, tail := range tails {
+			if w := must.Value(tail.Result()).Window; w.From != 1 || w.To != 2 {
+				t.Errorf("got %+v", w)
+			}
+		}
+	})
+}
+
+func TestEmptyFetchesAfterAnOutageAreNoGap(t *testing.T) {
+	simulate(t, func(t *testing.T, b *fakeBroker) {
+		b.write(-1, 1, 2, 1)
+		p, all := b.open()[0], b.batches
+		b.change(func() { b.leader, b.batches = -1, nil })
+		time.AfterFunc(50*time.Second, func() { b.change(func() { b.leader = 0 }) })
+		time.AfterFunc(80*time.Second, func() { b.change(func() { b.batches = all }) })
+		wantBatches(t, p, everything(p), 0, 1)
+		wantOmissions(t, p)
 	})
 }
 
@@ -145,8 +176,12 @@ func TestCostOfATimeRangeOnKafka(t *testing.T) {
 		p, announced := b.open()[0], int64(0)
 		p.cluster.MaxLateness, p.cluster.OnLargeScan = c.lateness, func(bytes int64) { announced = bytes }
 		q := since(p, 100_000)
-		q.Latest = 200_000
+		var notes strings.Builder
+		q.Latest, p.cluster.env.Stderr = 200_000, &notes
 		got := must.Value(read(p, q))
+		if strings.Contains(notes.String(), "--max-lateness") != c.stops {
+			t.Errorf("the notes are %q", &notes)
+		}
 		if bytes := q.Usage.LogBytes.Load(); !slices.Contains(got, 26) || (bytes < 1<<20) != c.stops ||
 			(announced == 0) != c.stops || !c.stops && announced < bytes*9/10 {
 			t.Errorf("got %d batches in %d bytes; %d were announced", len(got), bytes, announced)

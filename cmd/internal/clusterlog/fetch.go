@@ -27,6 +27,7 @@ const (
 
 type fetchQuery struct {
 	offset    int64
+	readEnd   int64 // of the read that the fetch belongs to, or 0
 	maxBytes  int64 // 0 asks only for the offsets of the log
 	committed bool
 	mayGrow   bool // maxBytes is a guess, and there is memory for more
@@ -55,11 +56,17 @@ func (s session) fetch(q fetchQuery) (f fetched, err error) {
 		if f.HighWatermark < s.info.End || q.committed && 0 <= f.LastStableOffset && f.LastStableOffset < s.info.Stable {
 			return errLeaderBehind
 		}
+		if s.reachesPossibleGap(q) {
+			return s.giveUpAtPossibleGap(q.offset)
+		}
 		if q.waits = true; s.confirmsGap(r, q) {
 			return nil
 		}
 		return err
 	})
+	if errors.Is(err, errEmptyFetch) && len(f.RecordBatches) == 0 && s.mayBeGap(q.offset) {
+		err = s.giveUpAtPossibleGap(q.offset)
+	}
 	return f, err
 }
 

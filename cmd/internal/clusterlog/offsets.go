@@ -61,7 +61,7 @@ func (s session) startOfTime(ms int64) (int64, error) {
 	if err == nil && found.offset < 0 {
 		found.offset, err = s.info.End, s.confirmAllOlder(ms)
 		if errors.Is(err, errUnsupported) {
-			if found, err = s.lookUpBefore(s.info.End, ms); errors.Is(err, errEmptyFetch) {
+			if found, err = s.lookUpBefore(s.info.End, ms); isAny(err, errEmptyFetch, ErrPossibleGap) {
 				err = errUnsupported // the scan reports what it cannot read
 			}
 		}

@@ -63,7 +63,8 @@ func (p *Partition) Read(q scan.Query, emit func(batches []byte) error) error {
 	})
 	switch failed, ok := errors.AsType[*ReadError](err); {
 	case !ok:
-	case errors.Is(err, errEmptyFetch) && failed.Offset < q.To && p.newSession().omitPossibleGap(failed.Offset, q.To):
+	case errors.Is(err, ErrPossibleGap) && failed.Offset < q.To:
+		p.omitPossibleGap(failed.Offset, q.To)
 		q.Progress(q.To - failed.Offset)
 		return nil
 	case !c.following.Load():

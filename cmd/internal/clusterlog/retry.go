@@ -34,6 +34,10 @@ func (forbiddenError) Unwrap() error { return kerr.TopicAuthorizationFailed }
 // ErrNoRecords means that fetch responses have neither records nor an error.
 var ErrNoRecords = errors.New("the broker returns no records")
 
+// ErrPossibleGap means that the fetches of local offsets stayed empty for the whole timeout, and that the leader can
+// neither confirm nor rule out an offset gap at the end of its log.
+var ErrPossibleGap = fmt.Errorf("%w; the log may end in an offset gap", ErrNoRecords)
+
 // The failures that are retried.
 var (
 	errOffline      = errors.New("the partition is offline: it has no leader")
@@ -58,9 +62,8 @@ const (
 
 // retry calls attempt with the current leader until it succeeds, fails permanently or times out.
 func (s session) retry(attempt func(route) error) error {
-	var since time.Time
-	throttled := false
-	for failures := 0; ; {
+	var failures failureStreak
+	for throttled := false; ; {
 		if failed := s.failure.Load(); failed != nil {
 			return *failed
 		}
@@ -73,7 +76,7 @@ func (s session) retry(attempt func(route) error) error {
 		}
 		switch {
 		case errors.Is(err, errDeferred):
-			failures = 0
+			failures = failureStreak{}
 			continue
 		case errors.Is(err, kerr.TopicAuthorizationFailed):
 			return errForbidden
@@ -85,21 +88,40 @@ func (s session) retry(attempt func(route) error) error {
 			s.cluster.throttled.Add(1)
 			defer s.cluster.throttled.Add(-1)
 		}
-		if failures++; failures == 1 {
-			since = time.Now()
-		}
-		if waited := time.Since(since); waited > s.timeoutFor(err) {
+		if waited := failures.add(err); waited > s.timeoutFor(err) {
 			return s.giveUp(err, waited)
 		} else if waited > noticeDelay {
 			s.noteWaiting(err)
 		}
-		if !await.Sleep(s.ctx, cli.Backoff(failures)) {
+		if !await.Sleep(s.ctx, cli.Backoff(failures.count)) {
 			return s.ctx.Err()
 		}
 		if !isAny(err, errEmptyFetch, errThrottled) {
 			s.cluster.refreshMetadata(s.ctx)
 		}
 	}
+}
+
+// failureStreak describes the consecutive failures of a request.
+type failureStreak struct {
+	count             int
+	since, emptySince time.Time
+}
+
+// add returns the time that counts towards the timeout of a failure. Empty fetches need a whole timeout of their own,
+// because one that follows an outage is no sign of an offset gap.
+func (f *failureStreak) add(err error) time.Duration {
+	if f.count++; f.count == 1 {
+		f.since = time.Now()
+	}
+	if !errors.Is(err, errEmptyFetch) {
+		f.emptySince = time.Time{}
+		return time.Since(f.since)
+	}
+	if f.emptySince.IsZero() {
+		f.emptySince = time.Now()
+	}
+	return time.Since(f.emptySince)
 }
 
 func isAny(err error, targets ...error) bool {

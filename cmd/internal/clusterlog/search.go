@@ -121,7 +121,7 @@ func (s *stream) fetchRanges(ranges []protocol.OffsetRange) (fetches []*rangeFet
 	var running sync.WaitGroup
 	for i, r := range ranges[:min(len(ranges), maxPipelined)] {
 		f := &rangeFetch{fetchQuery: fetchQuery{offset: max(r.From, s.next), maxBytes: r.SizeBytes,
-			committed: s.query.Committed}}
+			readEnd: s.end, committed: s.query.Committed}}
 		if r.SizeBytes <= 0 || r.SizeBytes > left {
 			if i > 0 {
 				break

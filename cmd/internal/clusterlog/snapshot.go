@@ -17,7 +17,8 @@ type snapshot struct {
 	known bool  // false if only the topic id is set
 	epoch int32 // the leader epoch of End, or -1
 
-	checkedEpoch atomic.Int32 // the last later leader epoch that is known to have all records below End
+	checkedEpoch atomic.Int32          // the last later leader epoch that is known to have all records below End
+	possibleGap  atomic.Pointer[int64] // the lowest offset whose fetch has ended with ErrPossibleGap
 }
 
 // truncationError says that a log has lost the offsets [from, to).

@@ -90,16 +90,21 @@ func (s *stream) endOfTime() (int64, error) {
 	if late == nil || human.InFuture(late.MaxTimestamp, c.env.Now().UnixMilli()) { // that only shows a wrong clock
 		return none, nil
 	}
-	if c.MaxLateness == nil {
-		if late.TimestampType() != record.LogAppendTime || !s.hasAppendTime(s.info.End-1) { // the config may have changed
-			return none, nil
-		}
-		c.appendTimeNote.Do(func() {
-			fmt.Fprintf(c.env.Stderr, "note: %s uses LogAppendTime, so the search assumes that its timestamps are out of "+
-				"order by at most %s\n", s.name.Topic, appendTimeLateness)
-		})
+	// The last batch is checked too, because the config may have changed.
+	if c.MaxLateness == nil && (late.TimestampType() != record.LogAppendTime || !s.hasAppendTime(s.info.End-1)) {
+		return none, nil
 	}
+	c.metadata.topics[s.name.Topic].latenessNote.Do(s.noteLateness)
 	return late.NextOffset(), nil
+}
+
+func (p *Partition) noteLateness() {
+	lateness, origin := appendTimeLateness, "the default of --max-lateness for LogAppendTime"
+	if given := p.cluster.MaxLateness; given != nil {
+		lateness, origin = *given, "--max-lateness"
+	}
+	fmt.Fprintf(p.cluster.env.Stderr, "note: the search of %s stops early, assuming that its timestamps are out of "+
+		"order by at most %s (%s)\n", p.name.Topic, lateness, origin)
 }
 
 // firstDataBatch tries a few batches from an offset for a record at or after ms. A transaction marker does not count,

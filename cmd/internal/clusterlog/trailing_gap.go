@@ -37,16 +37,35 @@ func (s *stream) skipConfirmedGap() {
 	s.advance(result{next: s.end})
 }
 
-// omitPossibleGap reports the offsets [from, to), whose fetches stayed empty until the timeout. Kafka cannot confirm a
-// gap. The result is false if the leader shows that the offsets are in object storage, or have a record.
-func (s session) omitPossibleGap(from, to int64) bool {
+// mayBeGap is false if the leader shows that the offsets from the given one on are in object storage, or have a record.
+// A range from FindRanges shows neither, because Tidemark 0.4.0 also returns one for a gap.
+func (s session) mayBeGap(from int64) bool {
 	for timestamp, lowest := range map[int64]int64{earliestLocal: from + 1, maxTimestamp: from} {
 		found, err := s.listOffset(timestamp)
 		if !errors.Is(err, errUnsupported) && (err != nil || found.offset >= lowest) {
 			return false
 		}
 	}
-	s.cluster.omit(s.target().OmitOffsets(target.Gap, from, to, "the broker returned no records for offsets %d to %d "+
-		"within %s; either the log ends in an offset gap, or the broker cannot read them", from, to-1, s.cluster.Timeout))
 	return true
+}
+
+// reachesPossibleGap reports whether an empty fetch needs no timeout of its own, because an earlier one has waited for
+// the same gap. A backward search meets a long gap in several windows.
+func (s session) reachesPossibleGap(q fetchQuery) bool {
+	from := s.info.possibleGap.Load()
+	return from != nil && (q.offset >= *from || q.waits && q.readEnd >= *from && s.mayBeGap(q.offset))
+}
+
+// giveUpAtPossibleGap records the offset for later fetches.
+func (s session) giveUpAtPossibleGap(offset int64) error {
+	if from := s.info.possibleGap.Load(); from == nil || offset < *from {
+		s.info.possibleGap.Store(&offset)
+	}
+	return s.giveUp(ErrPossibleGap, s.cluster.Timeout)
+}
+
+// omitPossibleGap reports the offsets [from, to).
+func (p *Partition) omitPossibleGap(from, to int64) {
+	p.cluster.omit(p.target().OmitOffsets(target.Gap, from, to, "the broker returned no records for offsets %d to %d; "+
+		"either the log ends in an offset gap, or the broker cannot read them", from, to-1))
 }

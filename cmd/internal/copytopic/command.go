@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -38,6 +39,10 @@ cluster as the offsets of a group with the prefix ` + groupPrefix + `. This requ
 permission on the group and the target topic. Without these permissions,
 pass --checkpoint-file. If the target does not support idempotent producers, the command
 warns that a retry may duplicate records.
+
+Kafka cannot confirm that a log ends in an offset gap. If it returns no records for the last
+local offsets until --timeout, the command reports them as unconfirmed, copies the other
+partitions and keeps its progress. This is an error unless the source topic is compacted.
 
 Each config file can also supply its address. The file in TIDEMARK_COMMAND_CONFIG describes the
 default target. For an address on the command line, it is used only if it lists that address.
@@ -180,7 +185,8 @@ func (c *copier) copyTopic(ctx context.Context) (complete bool) {
 		}
 		c.report(p)
 	}
-	if c.checkpointed && (err == nil || !c.mayHaveWritten() && ctx.Err() == nil) {
+	unconfirmed := slices.IndexFunc(c.partitions, func(p *partition) bool { return p.unconfirmed })
+	if c.checkpointed && (err == nil && unconfirmed < 0 || !c.mayHaveWritten() && ctx.Err() == nil) {
 		if err := c.checkpoints.clear(ctx); err != nil {
 			c.env.Advise("warning: the saved progress was not removed: %v", err)
 		}
@@ -188,8 +194,9 @@ func (c *copier) copyTopic(ctx context.Context) (complete bool) {
 	if err != nil {
 		c.env.Advise("copy %s-%d: %v", c.topic, failed.id, orInterrupted(ctx, err))
 		c.advise(failed, err)
+		return false
 	}
-	return err == nil
+	return unconfirmed < 0 || c.acceptGaps(c.partitions[unconfirmed])
 }
 
 func orInterrupted(ctx context.Context, err error) error {

@@ -35,6 +35,8 @@ type partition struct {
 	log     *clusterlog.Partition // in the source
 	end     int64                 // end offset in the source, exclusive
 	skipped offsetRange           // offsets skipped by --start-offsets
+
+	unconfirmed bool // the remaining offsets may be an offset gap
 }
 
 func (p *partition) remaining() offsetRange { return offsetRange{p.Next, p.end} }
@@ -56,7 +58,12 @@ func (c *copier) copyPartition(ctx context.Context, p *partition) error {
 	if c.source.cluster == c.target.cluster && c.topic == c.as {
 		end = p.end // the later records are the copies
 	}
-	if err := c.copyUpTo(ctx, p, end, c.batchBytes); err != nil || p.Records == 0 {
+	err := c.copyUpTo(ctx, p, end, c.batchBytes)
+	failed, ok := errors.AsType[*fetchError](err)
+	if ok && failed.topic == c.source && errors.Is(failed, clusterlog.ErrPossibleGap) {
+		p.Next, p.unconfirmed, err = max(p.Next, failed.offset), true, nil
+	}
+	if err != nil || p.Records == 0 {
 		return err
 	}
 	return c.saveCheckpoint(ctx, p.id, p.checkpoint)

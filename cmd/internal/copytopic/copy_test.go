@@ -168,6 +168,36 @@ func TestEmptyFetchesFailTheCopy(t *testing.T) {
 		`"partition":1,"records":0,"unacknowledgedRecords":0,"startOffset":0,"nextOffset":0,"endOffset":6`)
 }
 
+func TestUnconfirmedOffsetsAtTheEnd(t *testing.T) {
+	for policy, succeeds := range map[string]bool{"compact": true, "delete": false} {
+		t.Run(policy, func(t *testing.T) {
+			f := newFixture(t, nil)
+			must.Succeed(t, f.CreateTopic(t.Context(), "keyed", 2, map[string]string{"cleanup.policy": policy}))
+			client, now := f.client(), time.Now()
+			for i, value := range []string{"a", "b", "c"} { // the largest timestamp must not reveal b
+				f.produce(client, &kgo.Record{Topic: "keyed", Partition: int32(i / 2), Key: []byte(value),
+					Value: []byte(value), Timestamp: now.Add(-time.Duration(i) * time.Second)})
+			}
+			onlyFirstBatches := f.Inject(kmsg.Fetch, tidemarktest.Fault{Topic: "keyed", After: true,
+				Hook: func(ctx context.Context, r *tidemarktest.Request) kmsg.Response {
+					if r.Body.(*kmsg.FetchRequest).Topics[0].Partitions[0].FetchOffset > 0 {
+						return withoutRecords(ctx, r)
+					}
+					p := &r.Response.(*kmsg.FetchResponse).Topics[0].Partitions[0]
+					_, p.RecordBatches, _, _ = record.NextEntry(p.RecordBatches)
+					return r.Response
+				}})
+			flags := "--topic keyed --json --checkpoint-file " + filepath.Join(t.TempDir(), "progress")
+			f.run(t.Context(), succeeds, flags+" --timeout 1ms", "offsets 1 to 1 are unconfirmed", "--start-offsets 0=2\n",
+				`"nextOffset":1,"endOffset":2,"skippedOffsets":0,"unconfirmedOffsets":1}`)
+			f.expectTarget("a", "c")
+			onlyFirstBatches.Remove()
+			f.succeeds(flags, "resuming at source offset 1")
+			f.expectTarget("a", "b", "c")
+		})
+	}
+}
+
 func TestCopyContinuesAfterCompaction(t *testing.T) {
 	f := newFixture(t, nil)
 	client := f.client()
@@ -251,9 +281,8 @@ func TestWithheldRecordsAreNoOffsetGap(t *testing.T) {
 					asked := r.Body.(*kmsg.ListOffsetsRequest).Topics[0].Partitions[0].Timestamp
 					if offset, ok := map[int64]int64{earliestLocal: c.localStart, maxTimestamp: c.newest}[asked]; ok {
 						partitions := r.Response.(*kmsg.ListOffsetsResponse).Topics[0].Partitions
-						partitions[0].Offset, partitions[1].Offset = offset, offset
-						if asked == maxTimestamp {
-							partitions[0].ErrorCode, partitions[1].ErrorCode = c.lookupError, c.lookupError
+						if partitions[0].Offset = offset; asked == maxTimestamp {
+							partitions[0].ErrorCode = c.lookupError
 						}
 					}
 					return r.Response

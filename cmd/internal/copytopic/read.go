@@ -56,11 +56,21 @@ func (t *topic) eachBatch(log *clusterlog.Partition, q scan.Query, visit func(fe
 		return err
 	})
 	failed, ok := errors.AsType[*clusterlog.ReadError](err)
-	switch {
-	case !ok:
+	if !ok {
 		return err
-	case errors.Is(err, clusterlog.ErrTimeout):
-		return fmt.Errorf("fetch offset %d: no progress for %s (--timeout): %w", failed.Offset, t.timeout, failed.Err)
 	}
-	return fmt.Errorf("fetch offset %d: %w", failed.Offset, failed.Err)
+	if err = failed.Err; errors.Is(err, clusterlog.ErrTimeout) {
+		err = fmt.Errorf("no progress for %s (--timeout): %w", t.timeout, err)
+	}
+	return &fetchError{t, failed.Offset, err}
 }
+
+// fetchError ends a read of the source or the target, after all batches before the offset.
+type fetchError struct {
+	topic  *topic
+	offset int64
+	err    error
+}
+
+func (e *fetchError) Error() string { return fmt.Sprintf("fetch offset %d: %v", e.offset, e.err) }
+func (e *fetchError) Unwrap() error { return e.err }

@@ -26,6 +26,7 @@ type result struct {
 	NextOffset     int64  `json:"nextOffset"`
 	EndOffset      int64  `json:"endOffset"`
 	Skipped        int64  `json:"skippedOffsets"`
+	Unconfirmed    int64  `json:"unconfirmedOffsets,omitempty"` // from NextOffset on
 }
 
 func (c *copier) reportProgress(p *partition) {
@@ -40,7 +41,11 @@ func (c *copier) report(p *partition) {
 	r := result{Type: "copy", Topic: c.as, Partition: p.id, Records: p.Records, StartOffset: p.Start, NextOffset: p.Next,
 		EndOffset: max(c.source.offsets[p.id].end, p.end), Skipped: p.skipped.end - p.skipped.start}
 	name := fmt.Sprintf("%s-%d", c.as, p.id)
-	if !p.remaining().empty() {
+	if p.unconfirmed {
+		r.Unconfirmed = p.end - p.Next
+		c.env.Advise("warning: %s: source %v are unconfirmed: the broker returned no records for %s (--timeout); either "+
+			"the log ends in an offset gap, or the broker cannot read them", name, p.remaining(), c.timeout)
+	} else if !p.remaining().empty() {
 		c.env.Advise("%s: incomplete: records copied: %d; source %v remain", name, p.Records, p.remaining())
 	}
 	if p.Pending != nil {
@@ -49,7 +54,7 @@ func (c *copier) report(p *partition) {
 	}
 	if c.json {
 		_ = json.NewEncoder(c.env.Stdout).Encode(r) // a closed output is no reason to stop the copy
-	} else if p.remaining().empty() {
+	} else if p.remaining().empty() || p.unconfirmed {
 		fmt.Fprintf(c.env.Stdout, "%s: records copied: %d\n", name, p.Records)
 	}
 	if p.Start > 0 {
@@ -86,6 +91,32 @@ func (c *copier) advise(failed *partition, err error) {
 	case denied(err):
 		c.env.Advise("the copy needs Read on topic %s at %s, and Write on topic %s at %s", c.topic, c.from, c.as, c.to)
 	}
+	c.adviseResuming(failed, err)
+}
+
+// acceptGaps reports whether a copy succeeds although it has unconfirmed offsets, and prints what to do about them.
+func (c *copier) acceptGaps(first *partition) bool {
+	compacted := first.log.IsCompacted()
+	if compacted {
+		c.env.Advise("topic %s is compacted, so the unconfirmed offsets are probably an offset gap", c.topic)
+	} else {
+		c.env.Advise("the copy may be incomplete: topic %s is not compacted, or this user cannot read its configs", c.topic)
+	}
+	c.adviseResuming(first, nil)
+	if c.checkpoints != nil {
+		var ends []string
+		for _, p := range c.partitions {
+			if p.unconfirmed {
+				ends = append(ends, fmt.Sprintf("%d=%d", p.id, p.end))
+			}
+		}
+		c.env.Advise("if tidemark log verify confirms the gap, finish the copy with --start-offsets %s",
+			strings.Join(ends, ","))
+	}
+	return compacted
+}
+
+func (c *copier) adviseResuming(failed *partition, err error) {
 	switch {
 	case !c.mayHaveWritten():
 		c.env.Advise("nothing was written to topic %s", c.as)
