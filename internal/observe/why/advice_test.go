@@ -10,6 +10,15 @@ import (
 	"testing"
 )
 
+func TestAdvisedWaitIsNeverTooShort(t *testing.T) {
+	for ms, want := range map[int64]string{90_000: "3m", dayMs: "24h2m", 3*dayMs - 1: "4 days",
+		7*dayMs - hourMs: "7 days", 7 * dayMs: "8 days"} {
+		if got := safeWait(ms); got != want {
+			t.Errorf("%d ms: got %q, want %q", ms, got, want)
+		}
+	}
+}
+
 // TestAdviceSaysWhatItDeletes reads the texts of all rules, including those that no scenario reaches.
 func TestAdviceSaysWhatItDeletes(t *testing.T) {
 	destroys := regexp.MustCompile(`(?i)run kafka-delete-records|log cut|forceTerminate|transactions abort|` +

@@ -71,7 +71,13 @@ func obsoleteRecords(cs *clusterState, p *partition) *Finding {
 }
 
 // safeWait formats a duration with a margin, because Span rounds down and the cleaner takes time.
-func safeWait(ms int64) string { return numFmt.Span(min(ms, foreverMs)/minuteMs*minuteMs + 2*minuteMs) }
+func safeWait(ms int64) string {
+	ms = min(ms, foreverMs)/minuteMs*minuteMs + 2*minuteMs
+	if ms >= 3*dayMs { // from here on, Span drops the hours
+		return numFmt.Count((ms+dayMs-1)/dayMs, "day")
+	}
+	return numFmt.Span(ms)
+}
 
 // unprotectAdvice does not suggest waiting, because the end of min.compaction.lag.ms need not trigger a compaction.
 func (cs *clusterState) unprotectAdvice(p *partition) []adviceStep {
