@@ -48,6 +48,21 @@ func TestClientOfAControllerListener(t *testing.T) {
 	}
 }
 
+func TestNodeThatSendsItsClientIDOnlyAfterApiVersions(t *testing.T) {
+	simulate(t, false, func(t *testing.T, w *fixture) {
+		w.start("tidemark.controller.open=true")
+		conn := must.Value(w.network.DialContext(w.Context(), "tcp", "node1:9093"))
+		defer conn.Close()
+		anonymous, named := kmsg.NewRequestFormatter(), kmsg.NewRequestFormatter(kmsg.FormatterClientID("2"))
+		w.done(conn.Write(anonymous.AppendRequest(nil, &kmsg.ApiVersionsRequest{}, 1)))
+		w.done(conn.Write(named.AppendRequest(nil, &kmsg.DescribeQuorumRequest{}, 2)))
+		time.Sleep(5 * time.Second)
+		if all := w.askBroker().Findings; len(all) > 0 {
+			t.Errorf("%+v", all)
+		}
+	})
+}
+
 func TestBrokerAdvertisesItsControllerListener(t *testing.T) {
 	for _, open := range []string{"true", "false"} {
 		simulate(t, true, func(t *testing.T, w *fixture) {

@@ -37,11 +37,13 @@ func controllerClients(cs *clusterState, add func(*Finding)) {
 
 func (cs *clusterState) controllerClient(n *node, r *incidentGroup) (one *Finding) {
 	const nextRequestMs = 2000 // an admin tool sends its request well within this time
-	what := fmt.Sprintf("%s has connected to the controller listener %s of node %d %s", r.who(), r.Listener, n.ID,
+	what := fmt.Sprintf("%s has connected to the controller listener %s of node %d, %s", r.who(), r.Listener, n.ID,
 		cs.describeFrequency(r))
 	switch {
 	case needsBroker(&r.Incident):
 		one = newFinding(Warning, "%s. That listener serves no topics or groups.", what)
+	case r.Kind == incident.ControllerClient && r.ClientID == "" && r.Detail == "":
+		return nil // a node may send this before SASL authentication, and use its client id only afterwards
 	case r.Kind == incident.ControllerClient && cs.nowMs-r.First.UnixMilli() >= nextRequestMs:
 		one = newFinding(Note, "%s, and sent only ApiVersions. Unless it is a health check, it expects a broker there.", what)
 	case r.Count >= 3 &&
