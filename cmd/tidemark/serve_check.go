@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/connectcheck"
@@ -48,6 +49,10 @@ func reportCheck(env *cli.Env, o serveOptions, checked broker.CheckResult, start
 		verdict, status, level = "FAILED: the node would not start", 1, slog.LevelError
 	case checked.Holder != "":
 		verdict += " once " + checked.Holder + " has stopped"
+	}
+	warns := slices.ContainsFunc(checked.Peers, func(p peercheck.Result) bool { return p.Status == peercheck.Warning })
+	if warns && status == 0 {
+		verdict, level = verdict+"; WARNING: this node may reject its peers", slog.LevelWarn
 	}
 	summary := []any{"status", status, "error", startErr}
 	if len(checked.Peers) > 0 {

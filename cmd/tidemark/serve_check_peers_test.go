@@ -31,6 +31,7 @@ const (
 	staticVoters    = "controller.quorum.voters"
 	wrongPorts      = "0@127.0.0.1:9100,1@127.0.0.1:9701,2@127.0.0.1:9702"
 	peersNotReached = "WARNING: peers not reached"
+	mayRejectPeers  = "WARNING: this node may reject its peers"
 )
 
 func scramLogin(user, password string) string {
@@ -115,9 +116,6 @@ func expectMistakesToFail(t *testing.T, ca *certs.Certificate, o broker.Options)
 	if roles != "controller" {
 		expectCheck(t, o, props{brokerLogin: scramLogin("node", "s3cret2")}, 1, "broker 1 at 127.0.0.1:9301: ", brokerLogin)
 		expectCheck(t, o, props{brokerLogin: scramLogin("alice", "s3cret")}, 1, "super.users on broker 1")
-		foreign := other.Settings(t, certs.PEM, other.Issue(t, "node"))["ssl.keystore.location"]
-		expectCheck(t, o, props{"listener.name.internal.ssl.keystore.location": foreign}, 1, self,
-			"listener.name.internal.ssl.keystore.location")
 	}
 }
 
@@ -139,6 +137,11 @@ func TestCheckPeersFindsMistakes(t *testing.T) {
 		expectMistakesToFail(t, ca, o)
 		expectMistakesToFail(t, ca, joining)
 		expectCheck(t, o, props{"super.users": "User:admin;User:alice"}, 1, "CONTROLLER would deny User:node")
+		const keystore = "listener.name.internal.ssl.keystore.location"
+		other := certs.NewCA(t, func(r *certs.Request) { r.Subject.CommonName = "X" })
+		untrusted := props{keystore: other.Settings(t, certs.PEM, other.Issue(t, "node"))["ssl.keystore.location"]}
+		expectCheck(t, o, untrusted, 1, "this node at ", keystore)
+		expectCheck(t, joining, untrusted, 1, "this node at ", keystore)
 
 		if after := state(); after != before {
 			t.Errorf("the checks changed the cluster from %s to %s", before, after)
@@ -146,6 +149,7 @@ func TestCheckPeersFindsMistakes(t *testing.T) {
 		nodes[0].Stop()
 		time.Sleep(5 * time.Second)
 		expectMistakesToFail(t, ca, o)
+		expectCheck(t, o, untrusted, 0, "warning: this node at ", keystore, mayRejectPeers)
 		expectMistakesToFail(t, ca, changed(o, props{"process.roles": "controller",
 			"listeners": "CONTROLLER://127.0.0.1:9100"}))
 
@@ -211,6 +215,31 @@ func TestCheckWarnsIfOnlyOtherNodesAreSuperUsers(t *testing.T) {
 		nodes[0].Stop()
 		time.Sleep(5 * time.Second)
 		expectCheck(t, o, nil, 0, "warning: this node at", "User:CN=node0")
+	})
+}
+
+func TestCheckWarnsIfOnlyOtherNodesAreTrusted(t *testing.T) {
+	brokertest.Simulate(t, func(t *testing.T) {
+		const login = `org.apache.kafka.common.security.plain.PlainLoginModule required username="n%d" password="s3cret"` +
+			` user_n%d="s3cret" user_n%d="s3cret";`
+		nodes := securedTrio(t, certs.NewCA(t))
+		var stores [3]props
+		for id := range stores {
+			ca := certs.NewCA(t, func(r *certs.Request) { r.Subject.CommonName = fmt.Sprint("CA ", id) })
+			stores[id] = ca.Settings(t, certs.PEM, ca.Issue(t, "node"))
+		}
+		caOf := func(id int) string { return string(must.Value(os.ReadFile(stores[id%3]["ssl.truststore.location"]))) }
+		for id, n := range nodes {
+			n.Options = changed(changed(n.Options, stores[id]), props{
+				protocolMap: "PLAINTEXT:PLAINTEXT,INTERNAL:SASL_PLAINTEXT,CONTROLLER:SSL", "authorizer.class.name": "",
+				"ssl.truststore.location": "", "ssl.truststore.certificates": caOf(id+1) + caOf(id+2),
+				"sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN",
+				"listener.name.internal.plain.sasl.jaas.config": fmt.Sprintf(login, id, (id+1)%3, (id+2)%3)})
+		}
+		nodes.Start()
+		time.Sleep(time.Second)
+		expectCheck(t, nodes[0].Options, nil, 0, "accepted: voter 1", "accepted: broker 1", "own keystore and truststore",
+			"own credentials", mayRejectPeers)
 	})
 }
 

@@ -63,6 +63,10 @@ func (p probe) result() Result {
 		r.Status = NotReached
 	case OnlyOthersAuthorized:
 		r.Status = Warning
+	case OwnCertificate, WrongCredentials:
+		if p.inconclusive {
+			r.Status = Warning
+		}
 	case WrongAddress, WrongCluster:
 		if p.source == "" { // the address of a stopped peer may have been reused
 			r.Status, r.Setting = NotReached, ""

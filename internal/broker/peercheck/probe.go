@@ -17,9 +17,10 @@ import (
 // probe is what one connection has shown about a target.
 type probe struct {
 	target
-	failure     *Failure
-	knowsLeader bool
-	voters      []kmsg.DescribeQuorumResponseNode
+	failure      *Failure
+	inconclusive bool // the failure may not affect the peers
+	knowsLeader  bool
+	voters       []kmsg.DescribeQuorumResponseNode
 }
 
 var lacksClusterAction = &Failure{NotAuthorized, "it denies this node's principal ClusterAction on the cluster."}

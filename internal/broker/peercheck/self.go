@@ -39,6 +39,11 @@ func (c *checker) probeSelf(ctx context.Context, peers []probe) []probe {
 	if p.failure = c.checkOwnListener(ctx, all[i], p.target, peers); p.failure == nil {
 		return nil
 	}
+	// A truststore or a list of PLAIN users may cover only the other nodes. The failure is a known mistake only if the
+	// running node still accepts these credentials.
+	if p.failedWith(OwnCertificate) || p.failedWith(WrongCredentials) && ch.dialer.SASL.Name() == "PLAIN" {
+		p.inconclusive = c.probe(ctx, p.target).failure != nil
+	}
 	return []probe{p}
 }
 
