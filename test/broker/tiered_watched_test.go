@@ -169,7 +169,8 @@ func TestWebUIAsksTheStoreOnlyForDetails(t *testing.T) {
 		w := startWatchedTiers(t, nil)
 		w.awaitRemote()
 		brokertest.CommitOffset(t, brokertest.Client(t, w.Broker), "g", 2)
-		if n := w.page("&show=chart", "25 offsets", "of it only remote", "only remote, in 24 segments", `class="block remote"`,
+		if n := w.page("&show=chart", "25 offsets", "of it only remote", "only remote, in 24 segments",
+			`class="block remote"`,
 			"spread evenly", "lags by at least 22", "!deleted unread", "!card error"); n != 0 {
 			t.Errorf("the whole picture took %d requests", n)
 		}

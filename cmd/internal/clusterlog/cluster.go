@@ -156,7 +156,7 @@ func (c *Cluster) Open(selected []kafka.TopicPartition) []*Partition {
 
 // OpenAt returns a partition whose topic id and offsets the caller has looked up before it connected.
 func (c *Cluster) OpenAt(tp kafka.TopicPartition, info scan.Info) *Partition {
-	p, epoch := c.newPartitions(tp)[0], int32(record.NoLeaderEpoch)
+	p, epoch := c.newPartitions(tp)[0], record.NoLeaderEpoch
 	if isRecreated(info.TopicID, p.Info().TopicID) {
 		_ = p.fail(ErrRecreated)
 	} else if r, err := c.routeTo(tp); err == nil {
