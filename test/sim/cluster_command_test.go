@@ -214,7 +214,7 @@ func operationPlans(t *testing.T, c *cluster.Cluster, o clusterOperator) {
 		"set-replication-factor 5 --all-topics", "set-replication-factor 1 --topic orders"} {
 		o.start(command+" --apply --json").want(1, "nothing was changed", `"status":"rejected"`)
 	}
-	o.start("rebalance --json --command-config missing").want(1, `"status":"rejected"`, "cannot read --command-config")
+	o.start("rebalance --json --command-config missing").want(1, `"status":"rejected"`, "--command-config: open missing")
 	o.wantState("", []string{"orders"})
 	o.start("rebalance --apply --json").want(0, `"type":"plan"`, `"status":"complete"`)
 	o.start("rebalance").want(0, "1 - up 2 -> 2 1 -> 1", "4 - up 2 -> 2 1 -> 1", "Nothing to move")
