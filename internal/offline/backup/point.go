@@ -1,0 +1,58 @@
+// Package backup reads and writes the directory of "tidemark backup".
+//
+//	orders-0/             a copy of a partition, in Kafka's format; batches are only ever appended
+//	points/N.json         the manifest of restore point N, written last and atomically
+//	retired/N/orders-0/   a copy that could not be continued after point N
+package backup
+
+import "tidemark/internal/kafka"
+
+// Point is a restore point: the state of a cluster at one instant.
+type Point struct {
+	Number    int      `json:"number"`
+	TimeMs    int64    `json:"timeMs"`
+	ClusterID string   `json:"clusterId"`
+	Topics    []*Topic `json:"topics"` // sorted by name
+	// Records holds encoded metadata records: ACLs, quotas, users, and the configs that do not belong to a topic.
+	Records [][]byte `json:"records,omitempty"`
+	// OffsetsRetentionMs is the source's offsets.retention.minutes, or 0 if that is unknown.
+	OffsetsRetentionMs int64      `json:"offsetsRetentionMs,omitempty"`
+	Omitted            []Omission `json:"omitted,omitempty"`
+	// TransactionOffsets holds the offsets at which the next run starts to read the partitions of __transaction_state.
+	TransactionOffsets []EpochOffset `json:"transactionOffsets,omitempty"`
+}
+
+// Omission names something that the cluster had, and a restore point lacks.
+type Omission struct {
+	Kind string `json:"kind"` // "credential", "config" or "topic"
+	What string `json:"what"`
+	// Accepted means that the user asked for it, so that it does not change the exit status.
+	Accepted bool `json:"accepted,omitempty"`
+}
+
+// EpochOffset is an offset, and the leader epoch in which it was read.
+type EpochOffset struct {
+	Offset int64 `json:"offset"`
+	Epoch  int32 `json:"epoch"`
+}
+
+// Topic is a topic of a restore point.
+type Topic struct {
+	Name       string            `json:"name"`
+	ID         kafka.UUID        `json:"id"` // zero if the source is older than Kafka 2.8
+	Replicas   int               `json:"replicas"`
+	Configs    map[string]string `json:"configs,omitempty"`
+	Partitions []*Partition      `json:"partitions"`
+}
+
+// Partition says which batches of a copy belong to a restore point.
+type Partition struct {
+	Start int64 `json:"start"`
+	End   int64 `json:"end"`
+	// PlainEnd is the end for batches outside transactions. It is below End only in Kafka's internal topics, where a later
+	// offset commit may refer to records that the point does not have.
+	PlainEnd    int64 `json:"plainEnd"`
+	LeaderEpoch int32 `json:"leaderEpoch"` // -1 if the source does not report it
+	// Commit lists the producers whose transaction is open at End, but was committed. All others are aborted.
+	Commit []int64 `json:"commit,omitempty"`
+}
