@@ -131,7 +131,7 @@ func rootCommand(env *cli.Env) *cobra.Command {
 	}
 	root.AddCommand(serveCommand(env), versionCommand(env), installToolsCommand(env), manCommand(env), log)
 	root.AddCommand(container.Command(env, runBroker), standby.Command(env), copytopic.Command(env),
-		logcmd.WhyCommand(env), clustercmd.Command(env))
+		logcmd.WhyCommand(env), logcmd.BackupCommand(env), clustercmd.Command(env))
 	groupCommands(root)
 	for _, t := range tools {
 		root.AddCommand(toolCommand(env, t))

@@ -36,7 +36,7 @@ type Env = cli.Env
 var tools = []cli.Tool{admin.ClusterTool, admin.GetOffsetsTool, admin.LogDirsTool, admin.QuorumTool, configs.Tool,
 	consumer.ConsoleTool, groups.Tool, producer.ConsoleTool, reassign.Tool, storage.FeaturesTool, storage.Tool,
 	topics.Tool, transactions.Tool, acls.Tool, admin.LeaderElectionTool, subcommand("standby", standby.Command),
-	subcommand("cluster", clustercmd.Command),
+	subcommand("cluster", clustercmd.Command), subcommand("backup", logcmd.BackupCommand),
 	subcommand("log", logcmd.Command), subcommand("why", logcmd.WhyCommand)}
 
 // The first use of os/signal starts goroutines that never end, so it must happen outside a testing/synctest bubble.

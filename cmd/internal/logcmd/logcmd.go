@@ -97,28 +97,19 @@ func newOptions(env *cli.Env) *options {
 // Command returns "tidemark log" with its subcommands. They print their own errors and return a [cli.Exit].
 func Command(env *cli.Env) *cobra.Command {
 	o := newOptions(env)
-	c := &cobra.Command{
+	c := o.parentCommand(&cobra.Command{
 		Use:     "log COMMAND DIR...",
 		Short:   "Inspect, verify and repair log directories without a broker",
 		Long:    logHelp,
 		Example: logExample,
-		Args:    cobra.ArbitraryArgs,
-		RunE:    o.printingErrors(unknownCommand),
-	}
-	c.SuggestionsMinimumDistance = 2
-	c.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return o.fail(err) })
+	})
 	f := c.PersistentFlags()
-	f.BoolVar(&o.json, "json", false, "print one JSON object per line instead of text")
-	f.StringVar(&o.zone, "zone", "Local",
-		"`ZONE` of dates in arguments and output: UTC, Local, +08:00 or a name such as Europe/Berlin")
 	f.StringSliceVar(&o.topics, "topic", nil, "only topics with these `NAMES`; * and ? match as in a shell")
 	f.Var(&o.parts, "partition", "only partitions with these `NUMBERS`, such as 0,3-5")
 	f.StringArrayVar(&o.set, "set", nil, "`KEY=VALUE`, a topic config that applies to all topics")
 	_ = c.RegisterFlagCompletionFunc("topic", o.completeTopics)
 	_ = c.RegisterFlagCompletionFunc("partition", o.completePartitions)
 	_ = c.RegisterFlagCompletionFunc("set", cobra.NoFileCompletions)
-	_ = c.RegisterFlagCompletionFunc("zone", cobra.FixedCompletions([]string{"UTC", "Local"},
-		cobra.ShellCompDirectiveNoFileComp))
 	f.StringVar(&o.config, "config", "",
 		"`FILE` with the broker's settings (server.properties): defaults for topics, and remote storage")
 	f.StringSliceVar(&o.history, "history", nil,
@@ -149,6 +140,20 @@ func Command(env *cli.Env) *cobra.Command {
 	return c
 }
 
+// parentCommand gives a command that has subcommands its error handling, and the flags --json and --zone.
+func (o *options) parentCommand(c *cobra.Command) *cobra.Command {
+	c.Args, c.RunE = cobra.ArbitraryArgs, o.printingErrors(unknownCommand)
+	c.SuggestionsMinimumDistance = 2
+	c.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return o.fail(err) })
+	f := c.PersistentFlags()
+	f.BoolVar(&o.json, "json", false, "print one JSON object per line instead of text")
+	f.StringVar(&o.zone, "zone", "Local",
+		"`ZONE` of dates in arguments and output: UTC, Local, +08:00 or a name such as Europe/Berlin")
+	_ = c.RegisterFlagCompletionFunc("zone", cobra.FixedCompletions([]string{"UTC", "Local"},
+		cobra.ShellCompDirectiveNoFileComp))
+	return c
+}
+
 // unknownCommand runs when the subcommand is missing or misspelt.
 func unknownCommand(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
@@ -158,7 +163,7 @@ func unknownCommand(c *cobra.Command, args []string) error {
 	if like := c.SuggestionsFor(args[0]); len(like) > 0 {
 		hint = ": did you mean " + strings.Join(like, ", ") + "?"
 	}
-	return fmt.Errorf("log %s: no such command%s (tidemark log --help lists them)", args[0], hint)
+	return fmt.Errorf("%s %s: no such command%s (tidemark %[1]s --help lists them)", c.Name(), args[0], hint)
 }
 
 func requireDirs(c *cobra.Command, args []string) error {
