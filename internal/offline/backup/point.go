@@ -1,11 +1,19 @@
 // Package backup reads and writes the directory of "tidemark backup".
 //
+//	tidemark.backup       the cluster id and the number of the last point
 //	orders-0/             a copy of a partition, in Kafka's format; batches are only ever appended
 //	points/N.json         the manifest of restore point N, written last and atomically
 //	retired/N/orders-0/   a copy that could not be continued after point N
+//
+// A manifest has the size and checksum of each segment that its point needs, so a restore depends on no other file.
 package backup
 
-import "tidemark/internal/kafka"
+import (
+	"hash/crc32"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/storage/layout"
+)
 
 // Point is a restore point: the state of a cluster at one instant.
 type Point struct {
@@ -55,4 +63,39 @@ type Partition struct {
 	LeaderEpoch int32 `json:"leaderEpoch"` // -1 if the source does not report it
 	// Commit lists the producers whose transaction is open at End, but was committed. All others are aborted.
 	Commit []int64 `json:"commit,omitempty"`
+	// Files and Bytes are set by [Writer.Add]. Bytes is the total size of the segments.
+	Files Files `json:"files"`
+	Bytes int64 `json:"-"`
+}
+
+// Files describes a copy at a time when it was synced.
+type Files struct {
+	CreatedMs int64     `json:"createdMs"`
+	Next      int64     `json:"next"`      // the log end offset
+	LastEpoch int32     `json:"lastEpoch"` // of the last batch, or -1
+	LastCRC   uint32    `json:"lastCrc"`
+	Segments  []Segment `json:"segments"` // ascending, and never empty
+}
+
+// Segment describes the first bytes of a segment. The file may have grown since, and need not exist if Bytes is 0.
+type Segment struct {
+	Base  int64 `json:"base"`
+	Bytes int64 `json:"bytes"`
+	// CRC also covers the base offsets and leader epochs, which the checksums of the batches do not.
+	CRC uint32 `json:"crc32c"`
+}
+
+func (s Segment) name() string { return layout.FileName(s.Base, layout.Log) }
+
+func (s *Segment) add(data []byte) {
+	s.Bytes, s.CRC = s.Bytes+int64(len(data)), crc32.Update(s.CRC, castagnoli, data)
+}
+
+func (f *Files) active() *Segment { return &f.Segments[len(f.Segments)-1] }
+
+func (f *Files) size() (n int64) {
+	for _, s := range f.Segments {
+		n += s.Bytes
+	}
+	return n
 }

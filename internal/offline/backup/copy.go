@@ -1,0 +1,221 @@
+package backup
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"tidemark/internal/config"
+	"tidemark/internal/kafka"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/record"
+	"tidemark/vfs"
+)
+
+// Copy appends to the copy of one partition. It does not use package commitlog, whose recovery may truncate or rewrite
+// bytes that a restore point needs, and whose other files would take several syncs in every run.
+type Copy struct {
+	w             *Writer
+	name          kafka.TopicPartition
+	topicID       kafka.UUID
+	files         Files
+	point         *Partition // from the last point, or nil if that does not use this copy
+	exists        bool
+	needsRecovery bool     // files may not describe the directory
+	unsavedGap    bool     // recovery stops at a gap in the offsets, unless progressFile covers it
+	file          vfs.File // the active segment, while it is open
+	err           error    // the first I/O error; only the next run can continue after it
+}
+
+// State describes a copy.
+type State struct {
+	Exists, InPoint bool
+	TopicID         kafka.UUID
+	First, Next     int64 // a new point can use the offsets [First, Next)
+	Epoch           int32 // of the last batch, or -1
+	LastCRC         uint32
+	Created         time.Time
+}
+
+func (c *Copy) dir() string { return c.w.dir.live(c.name) }
+
+func (c *Copy) path(name string) string { return filepath.Join(c.dir(), name) }
+
+func (c *Copy) setPoint(p *Partition) {
+	c.point, c.files = p, p.Files
+	c.files.Segments = slices.Clone(p.Files.Segments)
+}
+
+// State reads files only if the last run was interrupted.
+func (c *Copy) State() (State, error) {
+	if c.needsRecovery && c.err == nil {
+		c.err = c.recover()
+	}
+	if c.err != nil || !c.exists {
+		return State{Epoch: record.NoLeaderEpoch}, c.err
+	}
+	f := &c.files
+	return State{Exists: true, InPoint: c.point != nil, TopicID: c.topicID, First: f.Segments[0].Base, Next: f.Next,
+		Epoch: f.LastEpoch, LastCRC: f.LastCRC, Created: time.UnixMilli(f.CreatedMs)}, nil
+}
+
+func (c *Copy) ready() error {
+	if s, err := c.State(); s.Exists || err != nil {
+		return err
+	}
+	return fmt.Errorf("the backup has no copy of %v", c.name)
+}
+
+func (c *Copy) retire() error {
+	if c.Close() == nil && c.exists {
+		*c = Copy{w: c.w, name: c.name, err: c.w.retire(c.name, c.point != nil)}
+	}
+	return c.err
+}
+
+// Restart retires the copy, and begins an empty one. start may be in the middle of the first batch.
+func (c *Copy) Restart(topicID kafka.UUID, start int64) error {
+	if config.CheckTopicName(c.name.Topic) != nil || start < 0 {
+		return fmt.Errorf("cannot copy %q from offset %d: invalid name or offset", c.name.String(), start)
+	}
+	if c.retire() == nil {
+		c.err = c.create(topicID, start)
+	}
+	return c.err
+}
+
+func (c *Copy) create(topicID kafka.UUID, start int64) error {
+	d := c.w.dir
+	c.w.mu.Lock()
+	taken, err := d.exists(c.dir())
+	if err == nil {
+		err = d.FS.MkdirAll(c.dir(), 0o700)
+	}
+	c.w.mu.Unlock()
+	if taken || err != nil {
+		return cmp.Or(err, fmt.Errorf("%s already exists: use a case-sensitive file system", c.dir()))
+	}
+	c.exists, c.topicID = true, topicID
+	c.files = Files{CreatedMs: c.w.clock().UnixMilli(), LastEpoch: record.NoLeaderEpoch}
+	if topicID != kafka.ZeroUUID {
+		if err := checkpoint.WritePartitionMetadata(d.FS, c.path(layout.PartitionMetadataFile), topicID); err != nil {
+			return err
+		}
+	}
+	return c.roll(start)
+}
+
+// roll syncs the active segment, begins a new one, and saves the progress.
+func (c *Copy) roll(base int64) error {
+	c.unsavedGap = false
+	if err := c.Close(); err != nil {
+		return err
+	}
+	c.files.Segments, c.files.Next = append(c.files.Segments, Segment{Base: base}), base
+	if c.err = c.w.dir.touch(c.path(c.files.active().name())); c.err == nil {
+		c.err = writeJSON(c.w.dir.FS, c.path(progressFile), c.files)
+	}
+	return c.err
+}
+
+// Append stores whole batches of any magic. Their offsets may have gaps.
+func (c *Copy) Append(batches []byte) error {
+	if err := c.ready(); err != nil {
+		return err
+	}
+	n := 0 // batches[:n] is counted in c.files, but not written yet
+	for n < len(batches) {
+		h, batch, _, err := record.NextEntry(batches[n:])
+		if err == nil {
+			err = c.check(h, batch)
+		}
+		if err != nil {
+			return cmp.Or(c.write(batches[:n]), fmt.Errorf("invalid batch at offset %d of %v: %w", c.files.Next, c.name, err))
+		}
+		if h.BaseOffset < c.files.Next { // the empty first segment needs a lower base offset
+			c.err = c.w.dir.FS.Remove(c.path(c.files.active().name()))
+			c.files.Segments = nil
+		}
+		if c.files.Segments == nil || c.shouldRoll(h) {
+			base := h.BaseOffset
+			if h.Magic < 2 && h.LastOffset-c.files.Next <= math.MaxInt32 {
+				base = c.files.Next // the header of a compressed message has only its last offset
+			}
+			if err := cmp.Or(c.write(batches[:n]), c.roll(base)); err != nil {
+				return err
+			}
+			batches, n = batches[n:], 0
+		}
+		c.count(h, batch)
+		n += len(batch)
+	}
+	return c.write(batches)
+}
+
+func (c *Copy) check(h record.Header, batch []byte) error {
+	f := &c.files
+	first := len(f.Segments) == 1 && f.active().Bytes == 0 && f.LastCRC == 0
+	if h.BaseOffset < 0 || h.LastOffset < max(f.Next, h.BaseOffset) || h.BaseOffset < f.Next && !first {
+		return fmt.Errorf("it has the offsets %d to %d", h.BaseOffset, h.LastOffset)
+	}
+	if !record.ValidCRC(batch) {
+		return fmt.Errorf("its checksum %d is wrong", h.CRC)
+	}
+	return nil
+}
+
+// shouldRoll also ends a segment once the source has deleted some of its records, so that expiry can remove it later.
+func (c *Copy) shouldRoll(h record.Header) bool {
+	s := c.files.active()
+	return h.LastOffset-s.Base > math.MaxInt32 ||
+		s.Bytes > 0 && (s.Bytes+int64(h.SizeBytes) > c.w.segmentBytes || c.point != nil && c.point.Start > s.Base)
+}
+
+func (c *Copy) count(h record.Header, batch []byte) {
+	c.unsavedGap = c.unsavedGap || !c.follows(h)
+	c.files.active().add(batch)
+	c.files.Next, c.files.LastEpoch, c.files.LastCRC = h.NextOffset(), h.LeaderEpoch, h.CRC
+}
+
+func (c *Copy) follows(h record.Header) bool {
+	return h.BaseOffset == c.files.Next && h.LeaderEpoch >= c.files.LastEpoch
+}
+
+// write stores the batches that were counted last.
+func (c *Copy) write(batches []byte) error {
+	if len(batches) > 0 && c.open() == nil {
+		_, c.err = c.file.WriteAt(batches, c.files.active().Bytes-int64(len(batches)))
+	}
+	return c.err
+}
+
+func (c *Copy) open() error {
+	if c.file == nil && c.err == nil {
+		c.file, c.err = c.w.dir.FS.OpenFile(c.path(c.files.active().name()), os.O_RDWR|os.O_CREATE, 0o600)
+	}
+	return c.err
+}
+
+// SkipTo raises the log end offset without adding records.
+func (c *Copy) SkipTo(offset int64) error {
+	if err := c.ready(); err != nil || offset <= c.files.Next {
+		return err
+	}
+	return c.roll(offset)
+}
+
+// Close syncs and closes the active segment. The copy can be appended to again.
+func (c *Copy) Close() error {
+	if c.file != nil {
+		c.err, c.file = cmp.Or(c.err, c.file.Sync(), c.file.Close()), nil
+	}
+	if c.unsavedGap && c.err == nil {
+		c.err, c.unsavedGap = writeJSON(c.w.dir.FS, c.path(progressFile), c.files), false
+	}
+	return c.err
+}

@@ -1,0 +1,130 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"syscall"
+	"time"
+
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// Expire removes the points that a restore to the given time or later does not need, and then the files that only they
+// needed. It follows [Writer.Add]. It does nothing for the zero time, or while a reader holds [Dir.Lock]. If it might
+// remove the last intact point, it adds to [Writer.Damage] instead.
+func (w *Writer) Expire(before time.Time) (points int, _ error) {
+	if before.IsZero() || w.last.Number == 0 {
+		return 0, nil
+	}
+	d := w.dir
+	numbers, err := d.Points()
+	if err != nil {
+		return 0, err
+	}
+	at, err := d.locator()
+	if err != nil {
+		return 0, err
+	}
+	oldest, safe := w.oldestToKeep(at, numbers, before.UnixMilli())
+	if oldest == nil || !safe && !w.verifyLast(at) {
+		return 0, nil
+	}
+	lock, err := d.flock(syscall.LOCK_EX | syscall.LOCK_NB)
+	if errors.Is(err, vfs.ErrLocked) {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	defer lock.Close()
+	for ; numbers[points] < oldest.Number; points++ {
+		if err := d.FS.Remove(d.Manifest(numbers[points])); err != nil {
+			return points, err
+		}
+	}
+	if err := d.FS.SyncDir(d.path(pointsDir)); err != nil {
+		return points, err
+	}
+	return points, at.removeFilesBefore(oldest)
+}
+
+// oldestToKeep returns the last of the leading points that were taken up to a time, or nil.
+//
+// safe means that this point is intact if any earlier one is. That takes no full verification: it is enough to read
+// the bytes that each point has added to its predecessor.
+func (w *Writer) oldestToKeep(at *locator, numbers []int, beforeMs int64) (oldest *Point, safe bool) {
+	skipped := false
+	for _, n := range numbers {
+		p, err := w.dir.Read(n)
+		switch {
+		case err != nil:
+			w.report("%v", err)
+			skipped = true
+		case p.TimeMs > w.last.TimeMs: // the clock was or is wrong, so only a later point shows the age of this one
+			skipped = true
+		case p.TimeMs > beforeMs:
+			return oldest, safe
+		default:
+			safe = !skipped && (oldest == nil || safe && at.additionsIntact(oldest, p))
+			oldest = p
+		}
+	}
+	return oldest, safe
+}
+
+func (at *locator) additionsIntact(previous, p *Point) bool {
+	v := newVerifier(context.Background(), nil)
+	for _, l := range at.logs(previous) {
+		for _, s := range l.Files.Segments {
+			v.read[filepath.Join(l.Dir, s.name())] = s
+		}
+	}
+	return len(v.check(p.Number, at.logs(p))) == 0
+}
+
+func (w *Writer) verifyLast(at *locator) (intact bool) {
+	v := newVerifier(context.Background(), nil)
+	if p, err := w.dir.Read(w.last.Number); err != nil {
+		v.note(w.dir.Manifest(w.last.Number), err)
+	} else {
+		w.dir.markAll(v.check(p.Number, at.logs(p)))
+	}
+	for _, damage := range v.Damage {
+		w.report("%s; restore point %d is damaged, so no point has expired: run the backup again", damage.What,
+			w.last.Number)
+	}
+	return len(v.Damage) == 0
+}
+
+// removeFilesBefore also completes an expiry that was interrupted.
+func (at *locator) removeFilesBefore(oldest *Point) error {
+	numbers, err := at.numbers(retiredDir, strconv.Itoa)
+	for _, n := range numbers {
+		if err == nil && n < oldest.Number {
+			err = at.FS.RemoveAll(at.retired(n))
+		}
+	}
+	for _, l := range at.logs(oldest) {
+		if first := l.Files.Segments[0].Base; err == nil && first > 0 {
+			err = at.removeSegmentsBefore(l.Dir, first)
+		}
+	}
+	return err
+}
+
+func (d Dir) removeSegmentsBefore(dir string, first int64) error {
+	names, err := d.list(dir)
+	if !slices.Contains(names, layout.FileName(first, layout.Log)) {
+		return err // if that segment was empty, one with a lower base offset may have replaced it
+	}
+	for _, name := range names {
+		if base, ok := segmentOf(name); err == nil && ok && base < first {
+			err = d.FS.Remove(filepath.Join(dir, name))
+		}
+	}
+	return err
+}

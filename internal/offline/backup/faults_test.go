@@ -1,0 +1,93 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
+)
+
+// journaled makes a move between directories atomic, as real file systems do. A Mem may lose both names.
+type journaled struct{ *vfs.Mem }
+
+func (j journaled) Rename(from, to string) error {
+	if err := j.Mem.Rename(from, to); err != nil || filepath.Dir(from) == filepath.Dir(to) {
+		return err
+	}
+	return errors.Join(j.SyncDir(filepath.Dir(from)), j.SyncDir(filepath.Dir(to)))
+}
+
+func TestFaultAtEveryOperation(t *testing.T) {
+	for _, fault := range []string{"error", "full disk", "kill", "power loss", "torn writes"} {
+		for step := range history {
+			t.Run(fmt.Sprint(fault, " in run ", step+1), func(t *testing.T) {
+				n := int64(1)
+				defer func() { t.Log("last operation and seed:", n) }()
+				for interrupt(t, fault, step, n) {
+					n++
+				}
+			})
+		}
+	}
+}
+
+// interrupt fails the nth operation of a run, and then completes the history. It reports whether the run was that long.
+func interrupt(t *testing.T, fault string, step int, n int64) bool {
+	rng := rand.New(rand.NewPCG(uint64(step), uint64(n)))
+	d, mem := inMemory(history[:step]...)
+	nth := &faultfs.Nth{N: n, Sticky: fault != "error"}
+	var torn *vfs.Mem
+	var base vfs.FS = mem
+	switch fault {
+	case "full disk":
+		nth.Match = func(op faultfs.Op, _ string) bool { return op == faultfs.WriteAt || op == faultfs.MkdirAll }
+	case "torn writes":
+		base = journaled{mem}
+	}
+	first, err := history[step].on(Dir{faultfs.Wrap(base, faultfs.Func(func(op faultfs.Op, name string) error {
+		err := nth.Inject(op, name)
+		if err != nil && torn == nil {
+			torn = mem.CrashClone(rng, 0.5)
+		}
+		return err
+	})), d.Path})
+	if err != nil && !errors.Is(err, faultfs.ErrInjected) {
+		t.Fatal(err)
+	}
+	lostPower := fault == "power loss" || fault == "torn writes"
+	if fault == "torn writes" && torn != nil {
+		mem = torn
+	} else if lostPower {
+		mem = mem.CrashClone(rng, 0)
+	}
+	d.FS = mem
+	points, _ := d.Points()
+	for _, needed := range []int{step, first.point} {
+		if needed > 0 && !slices.Contains(points, needed) {
+			t.Fatalf("point %d is lost: %v", needed, points)
+		}
+	}
+	if len(points) > 0 {
+		wantPoints(t, d, points)
+	}
+	undisturbed, _ := inMemory(history[:step]...)
+	for i, r := range history[step:] {
+		o, want := must(r.on(d)), must(r.on(undisturbed))
+		if o.damage != "" {
+			t.Fatal(o.damage)
+		}
+		if i == 0 && !lostPower && first.appended+o.appended > want.appended {
+			t.Fatalf("copied %d and then %d of %d bytes", first.appended, o.appended, want.appended)
+		}
+		wantPoints(t, Dir{mem.CrashClone(rng, 0), d.Path}, must(d.Points()))
+	}
+	if must(d.exists(segmentPath(0))) || must(d.exists(d.retired(1))) {
+		t.Fatalf("expired files are left:\n%v", mem)
+	}
+	return nth.Fired()
+}

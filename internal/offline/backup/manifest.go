@@ -1,0 +1,149 @@
+package backup
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+
+	"tidemark/internal/config"
+	"tidemark/internal/kafka"
+	"tidemark/vfs"
+)
+
+// version applies to all JSON files of a backup.
+const version = 1
+
+// ErrNewer means that a file has a version that this release cannot read.
+var ErrNewer = errors.New("use a newer release of Tidemark")
+
+var (
+	errCorrupt = errors.New("corrupt")
+	castagnoli = crc32.MakeTable(crc32.Castagnoli)
+)
+
+func corrupt(name string, reason any) error {
+	return fmt.Errorf("%s is %w: %v", name, errCorrupt, reason)
+}
+
+func writeJSON(fsys vfs.FS, name string, content any) error {
+	data, err := json.Marshal(content)
+	if err != nil {
+		return err
+	}
+	return vfs.WriteFileAtomic(fsys, name, fmt.Appendf(nil, `{"version":%d,"crc32c":%d,"content":%s}`+"\n",
+		version, crc32.Checksum(data, castagnoli), data))
+}
+
+func readJSON(fsys vfs.FS, name string, content any) error {
+	data, err := vfs.ReadFile(fsys, name)
+	if err != nil {
+		return err
+	}
+	var file struct {
+		Version int
+		CRC32C  uint32
+		Content json.RawMessage
+	}
+	err = json.Unmarshal(data, &file)
+	var compact bytes.Buffer
+	switch {
+	case file.Version > version:
+		return fmt.Errorf("%s has version %d, but this release reads only version %d: %w", name, file.Version, version,
+			ErrNewer)
+	case err != nil:
+		return corrupt(name, err)
+	case file.Version != version:
+		return corrupt(name, "no valid version")
+	case json.Compact(&compact, file.Content) != nil || crc32.Checksum(compact.Bytes(), castagnoli) != file.CRC32C:
+		return corrupt(name, "wrong checksum")
+	}
+	if err := json.Unmarshal(file.Content, content); err != nil {
+		return corrupt(name, err)
+	}
+	return nil
+}
+
+// manifest is the stored form of a point. It has the topic ids in Kafka's notation.
+type manifest struct {
+	Point
+	Topics []manifestTopic `json:"topics"`
+}
+
+type manifestTopic struct {
+	ID string `json:"id"`
+	Topic
+}
+
+func (d Dir) write(p *Point) error {
+	m := manifest{Point: *p}
+	for _, t := range p.Topics {
+		m.Topics = append(m.Topics, manifestTopic{t.ID.String(), *t})
+	}
+	return writeJSON(d.FS, d.Manifest(p.Number), m)
+}
+
+// Read returns one of the restore points that [Dir.Points] lists. It checks the manifest, but not the segments.
+func (d Dir) Read(n int) (*Point, error) {
+	var m manifest
+	name := d.Manifest(n)
+	err := readJSON(d.FS, name, &m)
+	if err != nil {
+		return nil, err
+	}
+	p := &m.Point
+	if p.Number != n {
+		return nil, corrupt(name, fmt.Sprint("it describes restore point ", p.Number))
+	}
+	for _, t := range m.Topics {
+		if t.Topic.ID, err = kafka.ParseUUID(t.ID); err != nil {
+			return nil, corrupt(name, err)
+		}
+		p.Topics = append(p.Topics, &t.Topic)
+	}
+	if err := p.check(); err != nil {
+		return nil, corrupt(name, err)
+	}
+	for _, t := range p.Topics {
+		for _, part := range t.Partitions {
+			part.Bytes = part.Files.size()
+		}
+	}
+	return p, nil
+}
+
+func (p *Point) check() error {
+	seen := map[string]bool{}
+	for _, t := range p.Topics {
+		if config.CheckTopicName(t.Name) != nil || t.Name == kafka.MetadataTopic || seen[t.Name] {
+			return fmt.Errorf("the topic name %q is invalid or repeated", t.Name)
+		}
+		seen[t.Name] = true
+		if len(t.Partitions) == 0 || t.Replicas < 0 {
+			return fmt.Errorf("topic %s has an invalid number of partitions or replicas", t.Name)
+		}
+		for i, part := range t.Partitions {
+			if part == nil || !part.valid() {
+				return fmt.Errorf("%s-%d has invalid offsets or segments", t.Name, i)
+			}
+		}
+	}
+	return nil
+}
+
+func (p *Partition) valid() bool {
+	return p.Files.valid() && p.Files.Segments[0].Base <= p.Start && p.Start <= p.End && p.End <= p.Files.Next &&
+		0 <= p.PlainEnd && p.PlainEnd <= p.End && p.LeaderEpoch >= -1
+}
+
+func (f *Files) valid() bool {
+	previous := int64(-1)
+	for _, s := range f.Segments {
+		if s.Base <= previous || s.Base > f.Next || s.Bytes < 0 {
+			return false
+		}
+		previous = s.Base
+	}
+	return len(f.Segments) > 0
+}

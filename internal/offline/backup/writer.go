@@ -1,0 +1,283 @@
+package backup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// Writer adds restore points to a backup. Only [Writer.Copy] and the methods of different copies may run concurrently.
+type Writer struct {
+	dir          Dir
+	clock        func() time.Time
+	lock         io.Closer
+	id           identity
+	last         *Point
+	damage       []string
+	segmentBytes int64
+
+	mu     sync.Mutex // guards copies, and serializes changes to the directory of retired copies
+	copies map[kafka.TopicPartition]*Copy
+}
+
+// OpenWriter creates or continues the backup of a cluster, and retires the copies that are known to be damaged.
+func (d Dir) OpenWriter(clusterID string, clock func() time.Time) (*Writer, error) {
+	d.FS = privateFS{d.FS}
+	if err := d.prepare(); err != nil {
+		return nil, err
+	}
+	lock, err := d.FS.Lock(d.path(layout.LockFile))
+	if errors.Is(err, vfs.ErrLocked) {
+		return nil, fmt.Errorf("another process is writing to %s: %w", d.Path, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	w := &Writer{dir: d, clock: clock, lock: lock, last: &Point{}, segmentBytes: 64 << 20,
+		copies: map[kafka.TopicPartition]*Copy{}}
+	if err = w.identify(clusterID); err == nil {
+		err = w.findCopies()
+	}
+	if err != nil {
+		return nil, errors.Join(err, w.Close())
+	}
+	return w, nil
+}
+
+// prepare creates a private directory with a lock file. It does not change a directory that has other contents.
+func (d Dir) prepare() error {
+	if err := d.makeDir(d.Path); err != nil {
+		return err
+	}
+	_, err := d.Points()
+	if errors.Is(err, errNoBackup) {
+		var names []string
+		names, err = d.list(d.Path)
+		if names = slices.DeleteFunc(names, ignorable); len(names) > 0 {
+			return fmt.Errorf("%s is neither empty nor a backup: it contains %s", d.Path, names[0])
+		}
+	}
+	if err != nil {
+		return err
+	}
+	root, err := d.FS.Open(d.Path)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	if fd, ok := root.Fd(); ok {
+		_ = syscall.Fchmod(int(fd), 0o700) // a mount point may belong to another user
+	}
+	return d.touch(d.path(layout.LockFile))
+}
+
+// ignorable recognizes what file systems, file managers and an interrupted first run leave in an empty directory.
+func ignorable(name string) bool {
+	return strings.ContainsAny(name[:1], ".@#$") || slices.Contains([]string{"lost+found", "Thumbs.db", "desktop.ini",
+		"System Volume Information", identityFile + ".tmp"}, name)
+}
+
+// touch creates an empty file. It does not open an existing one, because closing that would release its lock.
+func (d Dir) touch(name string) error {
+	f, err := d.FS.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if errors.Is(err, fs.ErrExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return f.Close()
+}
+
+// identify finds the last point, and checks that the backup belongs to the cluster.
+func (w *Writer) identify(clusterID string) error {
+	d := w.dir
+	unreadable := readJSON(d.FS, d.path(identityFile), &w.id)
+	if errors.Is(unreadable, errCorrupt) {
+		w.report("%v; it was written again", unreadable)
+	} else if rawlog.IgnoreAbsent(unreadable) != nil {
+		return unreadable
+	}
+	points, err := d.numbers(pointsDir, manifestName)
+	if err != nil {
+		return err
+	}
+	if w.id.LastPoint > 0 && !slices.Contains(points, w.id.LastPoint) {
+		w.report("%s is missing", d.Manifest(w.id.LastPoint))
+	}
+	for _, n := range slices.Backward(points) {
+		p, err := d.Read(n)
+		if errors.Is(err, ErrNewer) {
+			return err
+		}
+		if err == nil {
+			w.last = p
+			break
+		}
+		w.report("%v", err)
+	}
+	if w.id.ClusterID = cmp.Or(w.id.ClusterID, w.last.ClusterID, clusterID); w.id.ClusterID != clusterID {
+		return fmt.Errorf("%s is a backup of cluster %s, not of cluster %s: use another directory", d.Path,
+			w.id.ClusterID, clusterID)
+	}
+	if unreadable != nil {
+		if err := writeJSON(d.FS, d.path(identityFile), w.id); err != nil {
+			return err
+		}
+	}
+	return d.makeDir(d.path(pointsDir))
+}
+
+func (w *Writer) findCopies() error {
+	d := w.dir
+	at, err := d.locator()
+	if err != nil {
+		return err
+	}
+	w.id.LastPoint = max(w.id.LastPoint, at.newest)
+	// This run relies on what it finds, which a killed run may not have synced.
+	err = d.syncDirs(d.retired(w.id.LastPoint), d.path(retiredDir), d.path(pointsDir), d.Path)
+	if err != nil {
+		return err
+	}
+	if err := d.FS.SyncDir(d.path("..")); err != nil && !errors.Is(err, fs.ErrPermission) &&
+		w.id.LastPoint == 0 {
+		return err
+	}
+	if err := d.FS.RemoveAll(d.retired(0)); err != nil {
+		return err
+	}
+	entries, err := d.FS.ReadDir(d.Path)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		name, ok := layout.ParsePartitionDir(e.Name())
+		tp := kafka.TopicPartition{Topic: name.Topic, Partition: name.Partition}
+		if ok && e.IsDir() && tp.String() == e.Name() {
+			c := w.Copy(tp)
+			c.exists, c.needsRecovery = true, true
+		}
+	}
+	for _, l := range at.logs(w.last) {
+		if !l.isLive() {
+			continue
+		}
+		if err := w.Copy(l.Name).load(l); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w *Writer) report(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(w.damage, text) {
+		w.damage = append(w.damage, text)
+	}
+}
+
+// Last returns the newest readable point, or an empty one.
+func (w *Writer) Last() *Point { return w.last }
+
+// Damage describes the damage that this writer has found, including during expiry.
+func (w *Writer) Damage() []string { return w.damage }
+
+// Copy returns the current copy of a partition, which may not exist yet.
+func (w *Writer) Copy(tp kafka.TopicPartition) *Copy {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.copies[tp] == nil {
+		w.copies[tp] = &Copy{w: w, name: tp}
+	}
+	return w.copies[tp]
+}
+
+// Add stores a restore point, and sets its number and files. It retires the copies of all other partitions.
+func (w *Writer) Add(p *Point) error {
+	p.Number, p.ClusterID = w.id.LastPoint+1, w.id.ClusterID
+	used := map[*Copy]*Partition{}
+	for _, t := range p.Topics {
+		for i, part := range t.Partitions {
+			c := w.Copy(kafka.TopicPartition{Topic: t.Name, Partition: int32(i)})
+			if err := cmp.Or(c.ready(), c.Close()); err != nil {
+				return err
+			}
+			part.Files = c.files
+			for len(part.Files.Segments) > 1 && part.Files.Segments[1].Base <= part.Start {
+				part.Files.Segments = part.Files.Segments[1:]
+			}
+			part.Bytes, used[c] = part.Files.size(), part
+		}
+	}
+	if err := p.check(); err != nil {
+		return fmt.Errorf("add a restore point: %w", err)
+	}
+	for _, c := range w.copies {
+		if used[c] != nil || !c.exists || c.isForeign() {
+			continue
+		}
+		if err := c.retire(); err != nil {
+			return err
+		}
+	}
+	if err := w.dir.FS.SyncDir(w.dir.Path); err != nil {
+		return err
+	}
+	if err := w.dir.write(p); err != nil {
+		return err
+	}
+	for c, part := range used {
+		c.setPoint(part)
+	}
+	w.last, w.id.LastPoint = p, p.Number
+	return writeJSON(w.dir.FS, w.dir.path(identityFile), w.id)
+}
+
+// retire moves the directory of a copy to where the existing points look for it. If none of them can need it, it goes
+// to retired/0 and is deleted there, so that a crash cannot leave a part of it in place.
+func (w *Writer) retire(tp kafka.TopicPartition, inPoint bool) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	d, n := w.dir, w.id.LastPoint
+	taken, err := d.exists(filepath.Join(d.retired(n), tp.String()))
+	if err != nil {
+		return err
+	}
+	if taken || !inPoint && w.last.Number == n {
+		n = 0
+	}
+	if err := d.makeDir(d.retired(n)); err != nil {
+		return err
+	}
+	if err := d.FS.Rename(d.live(tp), filepath.Join(d.retired(n), tp.String())); err != nil {
+		return err
+	}
+	if err := d.syncDirs(d.retired(n), d.Path); err != nil || n > 0 {
+		return err
+	}
+	return d.FS.RemoveAll(d.retired(0))
+}
+
+// Close closes all copies and releases the lock.
+func (w *Writer) Close() (err error) {
+	for _, c := range w.copies {
+		if c.file != nil {
+			err = cmp.Or(err, c.Close())
+		}
+	}
+	return cmp.Or(err, w.lock.Close())
+}
