@@ -37,6 +37,7 @@ type State struct {
 	Exists, InPoint bool
 	TopicID         kafka.UUID
 	First, Next     int64 // a new point can use the offsets [First, Next)
+	BatchEnd        int64 // the offset after the last batch, or 0
 	Epoch           int32 // of the last batch, or -1
 	LastCRC         uint32
 	Created         time.Time
@@ -61,7 +62,7 @@ func (c *Copy) State() (State, error) {
 	}
 	f := &c.files
 	return State{Exists: true, InPoint: c.point != nil, TopicID: c.topicID, First: f.Segments[0].Base, Next: f.Next,
-		Epoch: f.LastEpoch, LastCRC: f.LastCRC, Created: time.UnixMilli(f.CreatedMs)}, nil
+		BatchEnd: f.BatchEnd, Epoch: f.LastEpoch, LastCRC: f.LastCRC, Created: time.UnixMilli(f.CreatedMs)}, nil
 }
 
 func (c *Copy) ready() error {
@@ -159,8 +160,8 @@ func (c *Copy) Append(batches []byte) error {
 
 func (c *Copy) check(h record.Header, batch []byte) error {
 	f := &c.files
-	first := len(f.Segments) == 1 && f.active().Bytes == 0 && f.LastCRC == 0
-	if h.BaseOffset < 0 || h.LastOffset < max(f.Next, h.BaseOffset) || h.BaseOffset < f.Next && !first {
+	if h.BaseOffset < 0 || h.LastOffset < max(f.Next, h.BaseOffset) ||
+		h.BaseOffset < f.Next && (f.BatchEnd > 0 || len(f.Segments) > 1) {
 		return fmt.Errorf("it has the offsets %d to %d", h.BaseOffset, h.LastOffset)
 	}
 	if !record.ValidCRC(batch) {
@@ -179,7 +180,8 @@ func (c *Copy) shouldRoll(h record.Header) bool {
 func (c *Copy) count(h record.Header, batch []byte) {
 	c.unsavedGap = c.unsavedGap || !c.follows(h)
 	c.files.active().add(batch)
-	c.files.Next, c.files.LastEpoch, c.files.LastCRC = h.NextOffset(), h.LeaderEpoch, h.CRC
+	c.files.Next, c.files.BatchEnd = h.NextOffset(), h.NextOffset()
+	c.files.LastEpoch, c.files.LastCRC = h.LeaderEpoch, h.CRC
 }
 
 func (c *Copy) follows(h record.Header) bool {

@@ -72,6 +72,7 @@ type Partition struct {
 type Files struct {
 	CreatedMs int64     `json:"createdMs"`
 	Next      int64     `json:"next"`      // the log end offset
+	BatchEnd  int64     `json:"batchEnd"`  // the offset after the last batch, or 0
 	LastEpoch int32     `json:"lastEpoch"` // of the last batch, or -1
 	LastCRC   uint32    `json:"lastCrc"`
 	Segments  []Segment `json:"segments"` // ascending, and never empty
