@@ -11,15 +11,14 @@ import (
 
 	"tidemark/internal/java/jaas"
 	"tidemark/internal/java/textfile"
-	"tidemark/internal/security/keystore"
 	"tidemark/internal/security/login"
 )
 
 // Security is how a client secures its connections.
 type Security struct {
-	Protocol string           // security.protocol, in upper case
-	TLS      *keystore.Client // nil unless the protocol uses TLS
-	SASL     sasl.Mechanism   // nil unless the protocol uses SASL
+	Protocol string         // security.protocol, in upper case
+	TLS      TLSClient      // nil unless the protocol uses TLS
+	SASL     sasl.Mechanism // nil unless the protocol uses SASL
 }
 
 // LoadSecurity reads the security settings for a tool that opens its own connections, and warns about unknown settings.

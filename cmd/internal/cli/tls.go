@@ -4,19 +4,56 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"maps"
 	"net"
 	"os"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/cmd/internal/clientfile"
 	"tidemark/internal/java/jaas"
 	"tidemark/internal/java/textfile"
 	"tidemark/internal/security/keystore"
 )
 
+// A TLSClient provides the TLS config for a connection to a server.
+type TLSClient interface {
+	ForHost(host string) *tls.Config
+}
+
 // LoadTLS reads the ssl.* settings, the keystore and the truststore.
-func LoadTLS(settings Properties) (*keystore.Client, error) {
+func LoadTLS(settings Properties) (TLSClient, error) {
+	client, err := loadStores(settings)
+	if err != nil {
+		return nil, err
+	}
+	if settings[clientfile.DefaultTrustKey] == "true" {
+		defaults := maps.Clone(settings)
+		maps.DeleteFunc(defaults, func(key, _ string) bool { return key != "ssl.endpoint.identification.algorithm" })
+		if fallback, err := loadStores(defaults); err == nil { // the configured CA works without a default truststore
+			return withDefaultTrust{client, fallback}, nil
+		}
+	}
+	return client, nil
+}
+
+// withDefaultTrust also accepts a server that only the default truststore can verify.
+type withDefaultTrust struct{ configured, fallback *keystore.Client }
+
+func (c withDefaultTrust) ForHost(host string) *tls.Config {
+	config := c.configured.ForHost(host)
+	verify := config.VerifyConnection
+	config.VerifyConnection = func(state tls.ConnectionState) error {
+		if err := verify(state); err != nil && c.fallback.ForHost(host).VerifyConnection(state) != nil {
+			return err
+		}
+		return nil
+	}
+	return config
+}
+
+func loadStores(settings Properties) (*keystore.Client, error) {
 	lookUp := keystore.Settings(func(key string) (string, bool) {
 		text, set := settings[key]
 		return text, set
@@ -40,7 +77,7 @@ func LoadTLS(settings Properties) (*keystore.Client, error) {
 const dialTimeout = 10 * time.Second
 
 // dialTLS makes a client connect with TLS and check each broker's host as Java does.
-func dialTLS(config *keystore.Client) kgo.Opt {
+func dialTLS(config TLSClient) kgo.Opt {
 	return kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
 		host, _, err := net.SplitHostPort(address)
 		if err != nil {

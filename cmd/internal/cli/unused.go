@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/cmd/internal/clientfile"
 	"tidemark/internal/config"
 	"tidemark/internal/config/provider"
 	"tidemark/internal/security/login"
@@ -15,6 +16,7 @@ var alwaysUsed = slices.Concat([]string{"bootstrap.servers", "client.id", "secur
 	"ssl.truststore.certificates", "ssl.truststore.location", "ssl.truststore.type", "ssl.keystore.location",
 	"ssl.keystore.type", "ssl.keystore.key", "ssl.keystore.certificate.chain", "ssl.endpoint.identification.algorithm",
 	"ssl.keystore.password", "ssl.key.password", "ssl.truststore.password", "ssl.enabled.protocols", "ssl.cipher.suites",
+	clientfile.DefaultTrustKey,
 })
 
 // WarnUnused logs the settings that Kafka's client would use but this tool ignores.

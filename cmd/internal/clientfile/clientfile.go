@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"tidemark/internal/config/provider"
 	"tidemark/internal/java/textfile"
 )
 
@@ -30,7 +29,7 @@ func Read(name string) (*File, error) { return read(name, (*File).translate) }
 // ReadForHTTPS is like [Read], but translates only the TLS settings, regardless of security.protocol.
 func ReadForHTTPS(name string) (*File, error) {
 	return read(name, func(f *File) error {
-		f.translateTLSOrWarn()
+		f.translateTLSOrWarn(true)
 		return nil
 	})
 }
@@ -44,8 +43,7 @@ func read(name string, translate func(*File) error) (*File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	f := new(File)
-	f.Settings, _ = provider.Resolve(settings, provider.LocalSystem()) // creating a client reports what is unresolved
+	f := &File{Settings: settings}
 	if err := translate(f); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
@@ -62,12 +60,12 @@ func (f *File) translate() (err error) {
 		f.ignore("security.protocol is PLAINTEXT", slices.Concat(saslCredentials, tlsStores)...)
 	case "SSL":
 		f.ignore("security.protocol is SSL instead of SASL_SSL", saslCredentials...)
-		f.translateTLSOrWarn()
+		f.translateTLSOrWarn(true)
 	case "SASL_PLAINTEXT":
 		f.ignore("security.protocol is SASL_PLAINTEXT instead of SASL_SSL", tlsStores...)
 		err = f.translateSASL()
 	case "SASL_SSL":
-		f.translateTLSOrWarn()
+		f.translateTLSOrWarn(f.hasJavaLogin())
 		err = f.translateSASL()
 	default:
 		err = errors.New("security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, without quotes or a comment")

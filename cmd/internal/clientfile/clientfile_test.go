@@ -11,6 +11,7 @@ import (
 	"unicode/utf16"
 
 	"tidemark/internal/java/jaas"
+	"tidemark/test/harness/certs"
 	"tidemark/test/harness/must"
 )
 
@@ -45,6 +46,10 @@ func TestPasswordsAreLiteralHoweverTheFileIsSaved(t *testing.T) {
 func TestTranslation(t *testing.T) {
 	t.Setenv("CLIENT_PASSWORD", `a"b`)
 	const store = tlsFile + "ssl.keystore.location=a.p12\n" + `ssl.keystore.password=a\\b` + "\n"
+	ca := certs.NewCA(t)
+	caText := strings.TrimSpace(string(ca.PEM()))
+	javaStore := tlsFile + "ssl.ca.location=probe\nssl.keystore.location=" +
+		certs.File(t, ca.Issue(t, "ann").KeyStore(t, certs.PKCS12)) + "\nssl.keystore.password="
 	const provider = "config.providers=env\n" +
 		"config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider\n"
 	for _, c := range []struct{ text, key, want string }{
@@ -54,8 +59,11 @@ func TestTranslation(t *testing.T) {
 		{store + "ssl.ca.location=probe", "ssl.keystore.password", `a\\b`},
 		{store + "ssl.ca.location=probe\nssl.keystore.type=PKCS12", "ssl.keystore.password", `a\b`},
 		{tlsFile + "ssl.endpoint.identification.algorithm=none", "ssl.endpoint.identification.algorithm", ""},
-		{"ssl.ca.pem=" + pemBlock + "\n" + pemBlock + "\n" + tlsFile, "ssl.truststore.certificates",
-			pemBlock + "\n" + pemBlock},
+		{"ssl.ca.pem=" + caText + "\n" + caText + "\n" + tlsFile, "ssl.truststore.certificates", caText + "\n" + caText},
+		{javaStore + strings.Replace(certs.Password, "-", `\-`, 1), "ssl.keystore.password", certs.Password},
+		{javaStore + "\\\n  " + certs.Password, "ssl.keystore.password", certs.Password},
+		{javaStore + `a\-b`, "ssl.keystore.password", `a\-b`},
+		{"ssl.ca.location=probe\n" + tlsFile + `client.id=a\:b`, "client.id", "a:b"},
 		{provider + plainFile + "sasl.password=${env:CLIENT_PASSWORD}", "password", `a"b`},
 		{saslFile + "sasl.mechanisms=GSSAPI", "useTicketCache", "true"},
 		{saslFile + "sasl.kerberos.keytab=/a.keytab", "keyTab", "/a.keytab"},
@@ -96,6 +104,8 @@ func TestMessages(t *testing.T) {
 		{tlsFile + "ssl.certificate.location=missing\nssl.key.location=missing", "continuing without this setting"},
 		{tlsFile + "ssl.ca.location=" + t.TempDir(), "openssl rehash"},
 		{tlsFile + "ssl.key.location=" + strings.ReplaceAll(pemBlock, "\n", ""), "PEM text belongs in ssl.key.pem"},
+		{tlsFile + "ssl.ca.pem=" + pemBlock, "warning: ssl.ca.pem: "},
+		{tlsFile + "ssl.certificate.pem=" + pemBlock + "\nssl.key.pem=" + pemBlock, "continuing without this setting"},
 		{tlsFile + "ssl.key.pem=topsecret", "not PEM text"},
 	} {
 		f, err := readText(t, c[0])

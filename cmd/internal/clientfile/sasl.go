@@ -52,7 +52,7 @@ func (f *File) translateSASL() (err error) {
 	if f.overridden(loginKeys, jaasKey) {
 		return nil
 	}
-	if jaas.SystemProperties(os.Getenv("KAFKA_OPTS"))[jaas.FileProperty] != "" && !slices.ContainsFunc(loginKeys, f.has) {
+	if f.hasJavaLogin() && !slices.ContainsFunc(loginKeys, f.has) {
 		return nil
 	}
 	var used []string
@@ -72,6 +72,10 @@ func (f *File) translateSASL() (err error) {
 	f.ignore("the SASL mechanism uses other credentials",
 		slices.DeleteFunc(slices.Clone(loginKeys), func(key string) bool { return slices.Contains(used, key) })...)
 	return err
+}
+
+func (f *File) hasJavaLogin() bool {
+	return f.has(jaasKey) || jaas.SystemProperties(os.Getenv("KAFKA_OPTS"))[jaas.FileProperty] != ""
 }
 
 func (f *File) passwordLogin() error {

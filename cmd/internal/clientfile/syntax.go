@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/config/provider"
 	"tidemark/internal/java/properties"
 	"tidemark/internal/java/textfile"
 )
@@ -23,9 +24,9 @@ var (
 		"socket.keepalive.enable", "socket.nagle.disable", "socket.*.buffer.bytes", "queued.*", "queue.buffering.*",
 		"topic.metadata.*", "statistics.interval.ms", "fetch.wait.max.ms", "enable.partition.eof"}
 	// javaKeys show that a file was written for the Java client.
-	javaKeys = []string{"sasl.jaas.config", "ssl.truststore.*", "ssl.keystore.type", "ssl.keystore.key"}
+	javaKeys = []string{"sasl.jaas.config", "sasl.login.*", "ssl.truststore.*", "ssl.keystore.type", "ssl.keystore.key"}
 	// sharedKeys exist in both clients, and may contain any character.
-	sharedKeys = []string{"*.password", "*.location", "*.secret", "*.user.info", "client.id"}
+	sharedKeys = []string{"*.password", "*.location", "*.secret", "*.user.info"}
 )
 
 func matches(key string, patterns []string) bool {
@@ -36,25 +37,44 @@ func matches(key string, patterns []string) bool {
 }
 
 // parse reads each value as the client that it was written for does. Java decodes ISO-8859-1 and backslash escapes,
-// while librdkafka takes the bytes literally.
+// while librdkafka takes the bytes literally. If the keys do not show the client, a keystore that opens with Java's
+// values does.
 func parse(data []byte) (map[string]string, error) {
 	text, err := textfile.Decode(data)
 	if err != nil {
 		return nil, err
 	}
-	lines, literalKeys := strings.Split(text, "\n"), librdkafkaKeys
-	if hasKey(lines, librdkafkaKeys) && !hasKey(lines, javaKeys) {
-		literalKeys = slices.Concat(librdkafkaKeys, sharedKeys)
+	lines, wide := strings.Split(text, "\n"), textfile.Wide(data) != ""
+	forJava, javaErr := parseLines(lines, librdkafkaKeys, wide)
+	if !hasKey(lines, librdkafkaKeys) || hasKey(lines, javaKeys) {
+		return resolve(forJava), javaErr
 	}
+	literal, err := parseLines(lines, slices.Concat(librdkafkaKeys, sharedKeys), wide)
+	if javaErr == nil && forJava["ssl.keystore.location"] != "" && !maps.Equal(forJava, literal) {
+		if forJava = resolve(forJava); checkStores(forJava) == nil {
+			return forJava, nil
+		}
+	}
+	return resolve(literal), err
+}
+
+// parseLines applies Java's syntax to all settings except literalKeys. wide means that the file had a wide encoding.
+func parseLines(lines, literalKeys []string, wide bool) (map[string]string, error) {
+	lines = slices.Clone(lines)
 	literal := takeLiteral(lines, literalKeys)
 	parseJava := properties.ParseSaved
-	if textfile.Wide(data) != "" {
+	if wide {
 		parseJava = properties.ParseUTF8
 	}
 	entries, err := parseJava([]byte(strings.Join(lines, "\n")))
 	settings := properties.Map(entries)
 	maps.Copy(settings, literal)
 	return settings, err
+}
+
+func resolve(settings map[string]string) map[string]string {
+	resolved, _ := provider.Resolve(settings, provider.LocalSystem()) // creating a client reports what is unresolved
+	return resolved
 }
 
 // splitLine returns an empty key unless the line has the form KEY=VALUE.

@@ -4,15 +4,25 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"tidemark/internal/java/textfile"
+	"tidemark/internal/security/keystore"
 )
 
-const pemBegin = "-----BEGIN"
+// DefaultTrustKey is "true" in [File.Settings] if ssl.truststore.certificates extends the default truststore instead of
+// replacing it.
+const DefaultTrustKey = "tidemark.ssl.truststore.include.default"
+
+const (
+	pemBegin  = "-----BEGIN"
+	hostCheck = "ssl.endpoint.identification.algorithm"
+)
 
 var (
 	caKeys       = []string{"ssl.ca.location", "ssl.ca.pem"}
@@ -25,7 +35,7 @@ var (
 // TranslateTLS adds Java's equivalents of librdkafka's ssl.* settings. If it cannot read a certificate or key, it still
 // translates the rest.
 func (f *File) TranslateTLS() error {
-	const hostCheck, verification = "ssl.endpoint.identification.algorithm", "enable.ssl.certificate.verification"
+	const verification = "enable.ssl.certificate.verification"
 	if strings.EqualFold(f.text(hostCheck), "none") {
 		f.Settings[hostCheck] = ""
 	}
@@ -40,11 +50,36 @@ func (f *File) TranslateTLS() error {
 }
 
 // translateTLSOrWarn accepts unusable librdkafka settings, because the file may work for a Java client, which ignores
-// them.
-func (f *File) translateTLSOrWarn() {
+// them. Such a client relies on the default truststore, so a librdkafka CA replaces that only in a file that Java
+// cannot use.
+func (f *File) translateTLSOrWarn(javaCanLogIn bool) {
+	usesDefault := javaCanLogIn && !strings.EqualFold(f.text(hostCheck), "none") &&
+		!slices.ContainsFunc(truststores, f.has)
 	if err := f.TranslateTLS(); err != nil {
 		f.warn("%v; continuing without this setting", err)
 	}
+	if usesDefault && f.has("ssl.truststore.certificates") {
+		f.Settings[DefaultTrustKey] = "true"
+	}
+}
+
+// checkStores tries to open the keystore and the truststore.
+func checkStores(settings map[string]string) error {
+	_, err := keystore.NewClient(func(key string) (string, bool) {
+		text, set := settings[key]
+		return text, set
+	}, textfile.ReadBytes, time.Now)
+	return err
+}
+
+// addStore adds the settings of a store if it opens. origin lists the keys that it may have been translated from.
+func (f *File) addStore(origin []string, store map[string]string) error {
+	if err := checkStores(store); err != nil {
+		set := slices.DeleteFunc(slices.Clone(origin), func(key string) bool { return !f.has(key) })
+		return fmt.Errorf("%s: %w", strings.Join(set, ", "), err)
+	}
+	maps.Copy(f.Settings, store)
+	return nil
 }
 
 func (f *File) translateCA() error {
@@ -52,10 +87,10 @@ func (f *File) translateCA() error {
 		return nil
 	}
 	certificates, err := f.pem("ssl.ca")
-	if certificates != "" {
-		f.Settings["ssl.truststore.type"], f.Settings["ssl.truststore.certificates"] = "PEM", certificates
+	if certificates == "" {
+		return err
 	}
-	return err
+	return f.addStore(caKeys, map[string]string{"ssl.truststore.type": "PEM", "ssl.truststore.certificates": certificates})
 }
 
 func (f *File) translateIdentity() error {
@@ -72,9 +107,12 @@ func (f *File) translateIdentity() error {
 		f.ignore(incomplete, slices.Concat(identityKeys, []string{"ssl.key.password", "ssl.keystore.password"})...)
 		return cmp.Or(chainErr, keyErr)
 	}
-	f.Settings["ssl.keystore.type"] = "PEM"
-	f.Settings["ssl.keystore.certificate.chain"], f.Settings["ssl.keystore.key"] = chain, key
-	return nil
+	store := map[string]string{"ssl.keystore.type": "PEM", "ssl.keystore.certificate.chain": chain,
+		"ssl.keystore.key": key}
+	if password := cmp.Or(f.text("ssl.key.password"), f.text("ssl.keystore.password")); password != "" {
+		store["ssl.key.password"] = password
+	}
+	return f.addStore(identityKeys, store)
 }
 
 // pem returns the text of PREFIX.pem or of the file in PREFIX.location, or "" if neither is set.

@@ -14,7 +14,6 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/clientfile"
-	"tidemark/internal/security/keystore"
 )
 
 const prefix = "schema.registry."
@@ -32,7 +31,7 @@ func New(ctx context.Context, env *cli.Env, list string, settings cli.Properties
 	if err != nil {
 		return nil, err
 	}
-	var trust *keystore.Client
+	var trust cli.TLSClient
 	if slices.ContainsFunc(addresses, func(a address) bool { return a.Scheme == "https" }) {
 		if trust, err = loadTLS(env, settings); err != nil {
 			return nil, fmt.Errorf("%sssl.*: %w", prefix, err)
@@ -121,7 +120,7 @@ func authorization(env *cli.Env, a address, settings cli.Properties) (string, er
 
 // loadTLS ignores the ssl.* settings of the brokers, as Confluent's serializers do. A hosted registry often has a
 // public certificate although the brokers have a private CA.
-func loadTLS(env *cli.Env, settings cli.Properties) (*keystore.Client, error) {
+func loadTLS(env *cli.Env, settings cli.Properties) (cli.TLSClient, error) {
 	file := clientfile.File{Settings: map[string]string{}}
 	for key, value := range settings {
 		if strings.HasPrefix(key, prefix+"ssl.") {
