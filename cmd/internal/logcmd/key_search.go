@@ -2,6 +2,7 @@ package logcmd
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -15,9 +16,10 @@ import (
 // bytes, so it also reports the encoded keys that they may have skipped.
 type keySearch struct {
 	*options
-	text   *string // nil without --key-equals
-	topics []*topicKeys
-	byName map[string]*topicKeys
+	text    *string // nil without --key-equals
+	follows bool
+	topics  []*topicKeys
+	byName  map[string]*topicKeys
 }
 
 type topicKeys struct {
@@ -87,7 +89,7 @@ func (k *keySearch) reportSkipped() {
 	for _, topic := range k.topics {
 		var skipped []partitionScan
 		for _, s := range topic.scans {
-			if u := s.wanted.Usage; len(skipped) < maxKeySamples && (u.KeyIndex.Load() || u.ScannedBytes.Load() > 0) {
+			if len(skipped) < maxKeySamples && usedLookup(s) {
 				skipped = append(skipped, s)
 			}
 		}
@@ -109,6 +111,25 @@ func (k *keySearch) reportSkipped() {
 		fmt.Fprintln(k.env.Stderr, "note: the lookup skips keys with an unknown schema or an unusual encoding; "+
 			"to decode every key, search with --key")
 	}
+	// A search that ends without a match has a note of its own.
+	hasResults := k.follows || slices.ContainsFunc(k.topics, func(t *topicKeys) bool { return t.matched })
+	if hasResults && slices.ContainsFunc(k.topics, k.mayMissEncodedKeys) {
+		fmt.Fprintln(k.env.Stderr, "note: only keys that are stored as this text match; to find encoded keys too, "+
+			"add --decode")
+	}
+}
+
+// usedLookup reports whether a key index or a broker has skipped the records with other stored keys.
+func usedLookup(s partitionScan) bool {
+	return s.wanted.Usage.KeyIndex.Load() || s.wanted.Usage.ScannedBytes.Load() > 0
+}
+
+// mayMissEncodedKeys reports whether a search without --decode can skip an encoding of the key without a warning. A
+// scan of all records warns about an encoded string, but the encoding of a number or an object lacks its text.
+func (k *keySearch) mayMissEncodedKeys(t *topicKeys) bool {
+	first := t.scans[0]
+	return first.registry == nil && !kafka.IsInternalTopic(first.target.Topic) &&
+		(json.Valid([]byte(*k.text)) || slices.ContainsFunc(t.scans, usedLookup))
 }
 
 // checkSample returns false if the partition has provided no key.

@@ -63,7 +63,7 @@ func TestKeyEqualsFindsEncodedKeys(t *testing.T) {
 	keys := map[string][]byte{"text": []byte("4711"), "quoted": []byte(`"4711"`), "int": {0, 0, 0x12, 0x67},
 		"avro": wireKey(1, "\x084711").Key, "copy": wireKey(1, "\x084711").Key, "proto": wireKey(2, "\x00\x08\xe7\x24").Key,
 		"json": wireKey(3, `{ "id": 4711 }`).Key, "pair": wireKey(4, "\x02\xce\x49").Key, "lost": wireKey(9, "\x084711").Key}
-	partitions := map[string]int32{"_schemas": 1, "mixed": 1}
+	partitions := map[string]int32{"_schemas": 1, "mixed": 1, "migrated": 1}
 	for topic := range keys {
 		partitions[topic] = 1
 	}
@@ -88,6 +88,8 @@ func TestKeyEqualsFindsEncodedKeys(t *testing.T) {
 	write("_schemas", registered...)
 	write("mixed", record.Record{Key: keys["lost"], Value: make([]byte, 100_000)},
 		record.Record{Key: keys["avro"], Value: []byte("found")})
+	write("migrated", wireKey(1, "\x06ann"), record.Record{Key: []byte("other"), Value: make([]byte, 100_000)},
+		record.Record{Key: []byte("ann"), Value: []byte("found")})
 	for topic, key := range keys {
 		write(topic, record.Record{Key: []byte("other"), Value: make([]byte, 100_000)},
 			record.Record{Key: key, Value: []byte("found")})
@@ -107,6 +109,14 @@ func TestKeyEqualsFindsEncodedKeys(t *testing.T) {
 		search("4711 --decode --topic mixed", 1, "skips keys with an unknown schema")
 		search("4711 --decode --topic json", 1, "used no index", "every key must be read")
 		search("4711 --decode --topic text,pair,lost", 1, `as in {"shop":1,"id":4711}`, "no schema has the id 9")
+		search("ann --topic migrated", 1, "used key index", "to find encoded keys too, add --decode")
 		search("4711 --topic text,avro,quoted", 1, "avro-0: the search skips", "add --decode", `--key-equals '"4711"'`)
+	}
+}
+
+func TestScanForANumberMentionsEncodedKeys(t *testing.T) {
+	dir := logOf(t, 0, wireKey(2, "\x00\x08\xe7\x24"), record.Record{Key: []byte("4711")})
+	if got, errs := search(t, dir, "--key-equals", "4711"); got != "1" || !strings.Contains(errs, "add --decode") {
+		t.Errorf("got %s and %q", got, errs)
 	}
 }

@@ -34,7 +34,7 @@ func (o *options) scanEach(what string, args []string, in input, a catOptions, r
 	if err != nil {
 		return err
 	}
-	keys := keySearch{options: o, text: a.keyEquals, byName: map[string]*topicKeys{}}
+	keys := keySearch{options: o, text: a.keyEquals, follows: a.follow, byName: map[string]*topicKeys{}}
 	wanted.Omit = func(x target.Omission) { o.omit(x) }
 	o.needOffsets(wanted.FromOffset, wanted.ToOffset)
 	o.announceCost(in, a, wanted)
