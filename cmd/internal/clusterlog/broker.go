@@ -92,6 +92,7 @@ type call[Q, R any] struct {
 // A session is the context of the requests for one read or lookup in a partition.
 type session struct {
 	*Partition
+	readOptions
 	info  *snapshot
 	ctx   context.Context
 	usage *scan.Usage

@@ -37,8 +37,10 @@ type Options struct {
 	// Timeout limits how long a request is retried. It defaults to default.api.timeout.ms.
 	Timeout time.Duration
 	// MaxLateness, if set, is how far a timestamp can be behind those of earlier records. It ends the scan of a time range
-	// if the leader cannot search.
+	// if the leader cannot search. The remaining offsets are an omission.
 	MaxLateness *time.Duration
+	// TrustAppendTime makes one minute the default of MaxLateness for a log with LogAppendTime.
+	TrustAppendTime bool
 	// OnLargeScan receives an estimate of the bytes if many are fetched without an index. It is called at most once.
 	OnLargeScan func(bytes int64)
 	// OnTrailingGap receives the last offsets of a read, [from, to), if the leader confirms that they have no batch.
@@ -47,9 +49,8 @@ type Options struct {
 
 // Cluster is a connection to a cluster. It is safe for concurrent use.
 type Cluster struct {
-	Options             // may be changed before the first read
-	largeScan           sync.Once
-	following, caughtUp atomic.Bool // see Follow
+	Options   // may be changed before the first read
+	largeScan sync.Once
 
 	ctx      context.Context
 	cancel   context.CancelFunc

@@ -3,7 +3,6 @@ package clusterlog
 import (
 	"errors"
 	"strings"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -82,8 +81,7 @@ func (s *stream) searchAndContinue() error {
 
 // cleanupPolicy caches the config of a topic.
 type cleanupPolicy struct {
-	request         sync.Once
-	done            chan struct{}
+	done            chan struct{} // closed when the other fields are set
 	known, compacts bool
 }
 
@@ -97,15 +95,20 @@ func (s session) mayBeCompacted() bool {
 func (p *Partition) IsCompacted() bool { return p.newSession().cleanupPolicy().compacts }
 
 func (s session) cleanupPolicy() *cleanupPolicy {
-	policy := &s.cluster.metadata.topics[s.name.Topic].policy
-	policy.request.Do(func() {
-		policy.done = make(chan struct{})
-		s.cluster.running.Go(func() {
-			defer close(policy.done)
-			value := s.topicConfig("cleanup.policy")
-			policy.known, policy.compacts = value != nil, value != nil && strings.Contains(*value, "compact")
-		})
-	})
+	c := s.cluster
+	c.mu.Lock()
+	t := c.metadata.topics[s.name.Topic]
+	first := t.policy == nil
+	if first {
+		t.policy = &cleanupPolicy{done: make(chan struct{})}
+	}
+	policy := t.policy
+	c.mu.Unlock()
+	if first {
+		value := s.topicConfig("cleanup.policy")
+		policy.known, policy.compacts = value != nil, value != nil && strings.Contains(*value, "compact")
+		close(policy.done)
+	}
 	<-policy.done
 	return policy
 }

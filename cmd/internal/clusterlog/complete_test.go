@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -159,12 +158,14 @@ func TestCostOfATimeRangeOnKafka(t *testing.T) {
 		lateness   *time.Duration
 		appendTime bool
 		future     bool
+		complete   bool
 		stops      bool
 	}
 	cases(t, map[string]test{
 		"default":          {},
 		"maximum lateness": {lateness: new(time.Minute), stops: true},
 		"LogAppendTime":    {appendTime: true, stops: true},
+		"complete result":  {appendTime: true, complete: true},
 		"wrong clock":      {lateness: new(time.Minute), future: true},
 	}, func(t *testing.T, b *fakeBroker, c test) {
 		if b.appendTime = c.appendTime; c.future {
@@ -176,11 +177,12 @@ func TestCostOfATimeRangeOnKafka(t *testing.T) {
 		p, announced := b.open()[0], int64(0)
 		p.cluster.MaxLateness, p.cluster.OnLargeScan = c.lateness, func(bytes int64) { announced = bytes }
 		q := since(p, 100_000)
-		var notes strings.Builder
-		q.Latest, p.cluster.env.Stderr = 200_000, &notes
+		q.Latest, p.cluster.TrustAppendTime = 200_000, !c.complete
 		got := must.Value(read(p, q))
-		if strings.Contains(notes.String(), "--max-lateness") != c.stops {
-			t.Errorf("the notes are %q", &notes)
+		if c.stops {
+			wantOmissions(t, p, "max-lateness 28 1000")
+		} else {
+			wantOmissions(t, p)
 		}
 		if bytes := q.Usage.LogBytes.Load(); !slices.Contains(got, 26) || (bytes < 1<<20) != c.stops ||
 			(announced == 0) != c.stops || !c.stops && announced < bytes*9/10 {
@@ -287,5 +289,25 @@ func TestFollowThroughFaults(t *testing.T) {
 			t.Errorf("got %+v", r)
 		}
 		wantOmissions(t, p, "gap 2 4", "gap 4 5", "gap 4 6", "unreadable 7 -1")
+	})
+}
+
+func TestFollowOutlastsTheFailureOfAnotherRead(t *testing.T) {
+	simulate(t, func(t *testing.T, b *fakeBroker) {
+		b.write(-1, 1, 1)
+		p := b.open()[0]
+		time.AfterFunc(time.Second, func() {
+			b.change(func() { b.leader = -1 })
+			if _, err := read(p, everything(p)); !errors.Is(err, ErrTimeout) {
+				t.Errorf("got %v", err)
+			}
+			b.change(func() { b.leader = 0; b.write(-1, 1, 1) })
+			time.AfterFunc(10*time.Second, p.cluster.Cancel)
+		})
+		var r recorder
+		if p.cluster.Follow([]target.Target{p.target()}, false, &r); !slices.Equal(r.offsets, []int64{0, 1}) {
+			t.Errorf("got %+v", r)
+		}
+		wantOmissions(t, p, "unreadable 0 1")
 	})
 }

@@ -50,6 +50,8 @@ type fakeBroker struct {
 	cleanupPolicy          *string // nil if the user may not see it
 	appendTime             bool    // for the following batches
 	openTxn                *int64  // the first offset of an open transaction
+	logBytes               int64   // of the local log; 0 if the user may not see it
+	onFindRanges           func(*protocol.FindRangesRequest, *protocol.FindRangesResponse)
 }
 
 type abortedTxn struct{ producer, first, marker int64 }
@@ -131,6 +133,8 @@ func (b *fakeBroker) respond(request kmsg.Request) kmsg.Response {
 	case *kmsg.DescribeConfigsRequest:
 		return &kmsg.DescribeConfigsResponse{Resources: []kmsg.DescribeConfigsResponseResource{{
 			Configs: []kmsg.DescribeConfigsResponseResourceConfig{{Name: "cleanup.policy", Value: b.cleanupPolicy}}}}}
+	case *kmsg.DescribeLogDirsRequest:
+		return b.logDirs()
 	case *kmsg.FetchRequest:
 		return b.fetch(q)
 	case *protocol.FindRangesRequest:
@@ -138,6 +142,16 @@ func (b *fakeBroker) respond(request kmsg.Request) kmsg.Response {
 	}
 	b.t.Errorf("unexpected %T", request)
 	return nil
+}
+
+func (b *fakeBroker) logDirs() kmsg.Response {
+	if b.logBytes == 0 {
+		return &kmsg.DescribeLogDirsResponse{ErrorCode: kerr.ClusterAuthorizationFailed.Code}
+	}
+	t := kmsg.DescribeLogDirsResponseDirTopic{Topic: "t",
+		Partitions: []kmsg.DescribeLogDirsResponseDirTopicPartition{{Size: b.logBytes}, {Size: 1, IsFuture: true}}}
+	return &kmsg.DescribeLogDirsResponse{
+		Dirs: []kmsg.DescribeLogDirsResponseDir{{Topics: []kmsg.DescribeLogDirsResponseDirTopic{t}}}}
 }
 
 func (b *fakeBroker) check(epoch int32) int16 {
@@ -201,6 +215,9 @@ func (b *fakeBroker) findRanges(q *protocol.FindRangesRequest) kmsg.Response {
 			}
 		}
 		response.Partitions = append(response.Partitions, result)
+	}
+	if b.onFindRanges != nil {
+		b.onFindRanges(q, response)
 	}
 	return response
 }

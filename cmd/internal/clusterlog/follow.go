@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/filter"
 )
 
 const (
@@ -44,6 +45,25 @@ type cursor struct {
 	err       error
 }
 
+// followed is the [scan.Source] of one call of [Subscriber.Read].
+type followed struct {
+	*Partition
+	unfiltered bool // fetch every batch, whatever its keys and timestamps
+}
+
+func (f followed) Announce(q scan.Query) { f.announce(f.adapt(q)) }
+
+func (f followed) Read(q scan.Query, emit func([]byte) error) error {
+	return f.readOrOmit(f.adapt(q), emit)
+}
+
+func (f followed) adapt(q scan.Query) query {
+	if f.unfiltered {
+		q.Filter = filter.Offsets(q.From, q.To)
+	}
+	return query{q, readOptions{resumable: true}}
+}
+
 // subscription is the state of [Cluster.Follow].
 type subscription struct {
 	Subscriber
@@ -57,7 +77,6 @@ type subscription struct {
 // Follow passes each new range of offsets to a subscriber, also for partitions that are added to the topics later. It
 // retries through outages of any length, and returns when the connection's context ends or no partition is left.
 func (c *Cluster) Follow(opened []target.Target, committed bool, to Subscriber) {
-	c.following.Store(true)
 	s := &subscription{Subscriber: to, cluster: c, committed: committed,
 		seen: map[kafka.TopicPartition]bool{}, ready: make(chan *cursor, len(opened))}
 	var first []*cursor
@@ -67,11 +86,10 @@ func (c *Cluster) Follow(opened []target.Target, committed bool, to Subscriber) 
 		at.moveInto(at.current.Load(), committed)
 		first = append(first, at)
 	}
-	if s.read(first); c.ctx.Err() != nil {
+	if s.read(first, false); c.ctx.Err() != nil {
 		return
 	}
 	s.CaughtUp()
-	c.caughtUp.Store(true)
 	for refresh := time.Tick(metadataInterval); s.waiting > 0; {
 		select {
 		case <-c.ctx.Done():
@@ -85,7 +103,7 @@ func (c *Cluster) Follow(opened []target.Target, committed bool, to Subscriber) 
 				all = append(all, <-s.ready)
 			}
 			s.waiting -= len(all)
-			s.read(all)
+			s.read(all, true)
 		}
 	}
 }
@@ -110,16 +128,17 @@ func (s *subscription) addPartitions() {
 	}
 }
 
-func (s *subscription) read(all []*cursor) {
+func (s *subscription) read(all []*cursor, unfiltered bool) {
+	targetOf := func(at *cursor) target.Target { return target.InCluster(at.name, followed{at.Partition, unfiltered}) }
 	slices.SortFunc(all, func(a, b *cursor) int { return a.name.Compare(b.name) })
 	for _, at := range all {
 		if at.err == nil {
-			s.Announce(at.target(), at.next, at.end)
+			s.Announce(targetOf(at), at.next, at.end)
 		}
 	}
 	for _, at := range all {
 		if at.err == nil {
-			at.err = at.advance(s.Read(at.target(), at.next, at.end))
+			at.err = at.advance(s.Read(targetOf(at), at.next, at.end))
 		}
 		switch {
 		case s.cluster.ctx.Err() != nil:
@@ -163,9 +182,9 @@ func (s *subscription) watch(at *cursor) {
 // awaitRecords returns when the partition has unread offsets, or an omission to report. All partitions poll at the same
 // instants, so that they share their requests.
 func (s *subscription) awaitRecords(at *cursor) error {
-	at.failure.Store(nil) // an earlier read may have given up
 	for await.Sleep(s.cluster.ctx, time.Until(time.Now().Truncate(pollInterval).Add(pollInterval))) {
 		before := at.newSession()
+		before.resumable = true
 		info, err := before.takeSnapshot()
 		if lost, ok := errors.AsType[truncationError](err); ok && lost.from < before.info.End {
 			at.rewind(lost)

@@ -2,7 +2,6 @@ package clusterlog
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -35,13 +34,12 @@ type metadata struct {
 }
 
 type topic struct {
-	id           kafka.UUID // zero before Kafka 2.8
-	leaders      map[int32]leader
-	err          error
-	internal     bool
-	used         bool // some partition was opened
-	policy       cleanupPolicy
-	latenessNote sync.Once
+	id       kafka.UUID // zero before Kafka 2.8
+	leaders  map[int32]leader
+	err      error
+	internal bool
+	used     bool           // some partition was opened
+	policy   *cleanupPolicy // nil until a read needs it
 }
 
 // leader is a broker id and a leader epoch. Each is -1 if it is unknown.

@@ -19,11 +19,24 @@ type Partition struct {
 	position  int // in readAhead.partitions
 
 	current atomic.Pointer[snapshot]
-	failure atomic.Pointer[error] // if set, no more requests are sent
+	failure atomic.Pointer[error] // if set, only resumable reads send requests
 
 	// These fields are guarded by readAhead.mu.
-	early     *stream     // started before its Read
-	announced *scan.Query // of the next Read
+	early     *stream // started before its Read
+	announced *query  // of the next Read
+}
+
+// readOptions are the settings of a read that do not select records.
+type readOptions struct {
+	// resumable means that the caller tries again after a failure. The read then gives up early during an outage, so that
+	// other partitions can continue, and neither marks the partition as failed nor reports the rest as omitted.
+	resumable bool
+}
+
+// A query describes one read.
+type query struct {
+	scan.Query
+	readOptions
 }
 
 // Info implements [scan.Source].
@@ -37,7 +50,7 @@ func (p *Partition) target() target.Target { return target.InCluster(p.name, p) 
 func (p *Partition) newSession() session { return p.sessionWith(new(scan.Usage)) }
 
 func (p *Partition) sessionWith(usage *scan.Usage) session {
-	return session{p, p.current.Load(), p.cluster.ctx, usage}
+	return session{Partition: p, info: p.current.Load(), ctx: p.cluster.ctx, usage: usage}
 }
 
 func (p *Partition) fail(err error) error {
@@ -56,9 +69,12 @@ func (e *ReadError) Unwrap() error { return e.Err }
 
 // Read implements [scan.Source]. It adds the offsets that it skips or cannot read to [Cluster.Omissions].
 func (p *Partition) Read(q scan.Query, emit func(batches []byte) error) error {
-	c := p.cluster
+	return p.readOrOmit(query{Query: q}, emit)
+}
+
+func (p *Partition) readOrOmit(q query, emit func([]byte) error) error {
 	err := p.read(q, emit, func(x *omission) error {
-		c.omit(x.Omission)
+		p.cluster.omit(x.Omission)
 		return nil
 	})
 	switch failed, ok := errors.AsType[*ReadError](err); {
@@ -67,15 +83,23 @@ func (p *Partition) Read(q scan.Query, emit func(batches []byte) error) error {
 		p.omitPossibleGap(failed.Offset, q.To)
 		q.Progress(q.To - failed.Offset)
 		return nil
-	case !c.following.Load():
+	case !q.resumable:
 		p.omitUnread(failed.Offset, q.To)
 	}
 	return err
 }
 
-// ReadAll is like [Partition.Read], but returns a [ReadError] instead of omitting anything.
+// ReadAll is like [Partition.Read], but returns a [ReadError] instead of omitting anything. Before it returns
+// [ErrPossibleGap], it tries to confirm the gap by reading the local log again.
 func (p *Partition) ReadAll(q scan.Query, emit func(batches []byte) error) error {
-	return p.read(q, emit, func(x *omission) error { return x.cause })
+	err := p.read(query{Query: q}, emit, (*omission).asError)
+	failed, ok := errors.AsType[*ReadError](err)
+	if !ok || !errors.Is(err, ErrPossibleGap) || !p.sessionWith(q.Usage).sizeConfirmsGap(failed.Offset) {
+		return err
+	}
+	p.reportTrailingGap(failed.Offset, p.endFor(q))
+	q.Progress(max(q.To-failed.Offset, 0))
+	return nil
 }
 
 // omitUnread reports the offsets [from, to), or all later ones if that range is empty.
@@ -87,7 +111,7 @@ func (p *Partition) omitUnread(from, to int64) {
 	p.cluster.omit(x)
 }
 
-func (p *Partition) read(q scan.Query, emit func([]byte) error, omit func(*omission) error) (err error) {
+func (p *Partition) read(q query, emit func([]byte) error, omit func(*omission) error) (err error) {
 	p.cluster.readers.Add(1)
 	defer p.cluster.readers.Add(-1)
 	s := p.readAhead.claim(p, q)

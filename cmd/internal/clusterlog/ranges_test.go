@@ -1,6 +1,8 @@
 package clusterlog
 
 import (
+	"errors"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -8,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/offline/scan"
+	"tidemark/test/harness/must"
 )
 
 func TestScansWaitForThrottledFetches(t *testing.T) {
@@ -33,5 +37,45 @@ func TestScansWaitForThrottledFetches(t *testing.T) {
 			}
 		})
 		wantBatches(t, p, everything(p), 0, 1)
+	})
+}
+
+func TestRequestsNameFewPartitionsWhileTheBrokerScans(t *testing.T) {
+	simulate(t, func(t *testing.T, b *fakeBroker) {
+		b.write(-1, 1, 1, 1)
+		b.partitions, b.ranges = 100, []protocol.OffsetRange{}
+		scans := []int{1, 2, 10} // how many partitions each request gets to; the later ones need no scan
+		var sizes []int
+		b.onFindRanges = func(q *protocol.FindRangesRequest, r *protocol.FindRangesResponse) {
+			for i := 0; len(sizes) < len(scans) && i < len(r.Partitions); i++ {
+				if i < scans[len(sizes)] {
+					r.Partitions[i].ScannedBytes = 1
+				} else {
+					r.Partitions[i].NextOffset = q.Partitions[i].FromOffset
+				}
+			}
+			sizes = append(sizes, len(q.Partitions))
+		}
+		type search = call[scan.Query, protocol.FindRangesResult]
+		var calls []*search
+		for _, p := range b.open() {
+			calls = append(calls, &search{session: p.newSession(), query: everything(p)})
+		}
+		leader := must.Value(calls[0].cluster.routeTo(calls[0].name))
+		for len(calls) > 0 {
+			must.Succeed(t, leader.findRanges(calls))
+			calls = slices.DeleteFunc(calls, func(c *search) bool {
+				done := c.err == nil && c.result.NextOffset == 2
+				if !done && !errors.Is(c.err, errDeferred) {
+					t.Fatalf("%s: got %+v, %v", c.name, c.result, c.err)
+				}
+				return done
+			})
+		}
+		b.change(func() {
+			if want := []int{100, 16, 16, 40, 47}; !slices.Equal(sizes, want) {
+				t.Errorf("the requests have %v partitions, want %v", sizes, want)
+			}
+		})
 	})
 }

@@ -24,15 +24,17 @@ type readAhead struct {
 	offsets    int64 // of all partitions, when they were opened
 
 	mu             sync.Mutex
-	pattern        scan.Query // the last query, with open ends where it reached the ends of its log
-	position       int        // of the last partition that was read
-	window         int        // how many partitions to start early; grows while the pattern holds
-	bytesPerOffset float64    // fetched by the last read
+	pattern        query   // the last query, with open ends where it reached the ends of its log
+	position       int     // of the last partition that was read
+	window         int     // how many partitions to start early; grows while the pattern holds
+	bytesPerOffset float64 // fetched by the last read
 	reserved       int64
 }
 
 // Announce implements [scan.Source].
-func (p *Partition) Announce(q scan.Query) {
+func (p *Partition) Announce(q scan.Query) { p.announce(query{Query: q}) }
+
+func (p *Partition) announce(q query) {
 	p.readAhead.mu.Lock()
 	defer p.readAhead.mu.Unlock()
 	p.announced = &q
@@ -40,22 +42,22 @@ func (p *Partition) Announce(q scan.Query) {
 
 func (p *Partition) endFor(q scan.Query) int64 { return p.current.Load().ReadableEnd(q.Committed) }
 
-func (a *readAhead) predict(p *Partition) scan.Query {
+func (a *readAhead) predict(p *Partition) query {
 	if p.announced != nil {
 		return *p.announced
 	}
 	q := a.pattern
-	q.From, q.To = max(q.From, p.Info().Start), min(q.To, p.endFor(q))
+	q.From, q.To = max(q.From, p.Info().Start), min(q.To, p.endFor(q.Query))
 	return q
 }
 
-func sameQuery(a, b scan.Query) bool {
-	return a.From == b.From && a.To == b.To && a.Committed == b.Committed && sameFilter(a, b) &&
-		a.ContinueTo == b.ContinueTo && a.Contiguous == b.Contiguous
+func sameQuery(a, b query) bool {
+	return a.From == b.From && a.To == b.To && a.Committed == b.Committed && sameFilter(a.Query, b.Query) &&
+		a.ContinueTo == b.ContinueTo && a.Contiguous == b.Contiguous && a.readOptions == b.readOptions
 }
 
 // claim returns a running stream for a query.
-func (a *readAhead) claim(p *Partition, q scan.Query) *stream {
+func (a *readAhead) claim(p *Partition, q query) *stream {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.discardUnless(p, q, q.Usage)
@@ -73,19 +75,19 @@ func (a *readAhead) claim(p *Partition, q scan.Query) *stream {
 }
 
 // startEarly updates the pattern and starts streams early.
-func (a *readAhead) startEarly(p *Partition, q scan.Query) {
+func (a *readAhead) startEarly(p *Partition, q query) {
 	for _, skipped := range a.partitions[min(a.position, p.position):p.position] {
-		a.discardUnless(skipped, scan.Query{}, q.Usage)
+		a.discardUnless(skipped, query{}, q.Usage)
 	}
 	if p.announced != nil {
-		a.pattern, a.window = scan.Query{}, maxWindow
+		a.pattern, a.window = query{}, maxWindow
 	} else if p.position > a.position && sameQuery(q, a.predict(p)) {
 		a.window = min(8*max(a.window, 1), maxWindow)
 	} else {
 		if a.pattern, a.window = q, 0; q.From == p.Info().Start {
 			a.pattern.From = 0
 		}
-		if q.To == p.endFor(q) {
+		if q.To == p.endFor(q.Query) {
 			a.pattern.To = math.MaxInt64
 		}
 	}
@@ -108,7 +110,7 @@ func (a *readAhead) startEarly(p *Partition, q scan.Query) {
 }
 
 // discardUnless stops the early stream of a partition if it has another query.
-func (a *readAhead) discardUnless(p *Partition, q scan.Query, usage *scan.Usage) {
+func (a *readAhead) discardUnless(p *Partition, q query, usage *scan.Usage) {
 	if p.early != nil && !sameQuery(p.early.query, q) {
 		a.detach(p).stop(usage)
 	}

@@ -64,7 +64,7 @@ const (
 func (s session) retry(attempt func(route) error) error {
 	var failures failureStreak
 	for throttled := false; ; {
-		if failed := s.failure.Load(); failed != nil {
+		if failed := s.failure.Load(); failed != nil && !s.resumable {
 			return *failed
 		}
 		r, err := s.cluster.routeTo(s.name)
@@ -143,7 +143,7 @@ func (s session) timeoutFor(err error) time.Duration {
 	case errors.Is(err, errThrottled):
 		return throttledTimeouts * timeout
 	case errors.Is(err, errTopicDeleted), errors.Is(err, errOffline) && !s.info.known,
-		s.cluster.following.Load() && isOutage(err): // the other partitions continue, and this one is tried again
+		s.resumable && isOutage(err):
 		return min(timeout, absentTimeout)
 	}
 	return timeout
@@ -155,7 +155,7 @@ func isOutage(err error) bool {
 
 func (s session) giveUp(cause error, waited time.Duration) error {
 	err := fmt.Errorf("%w (%w after %s)", cause, ErrTimeout, waited.Round(time.Second))
-	if s.info.known && !s.cluster.following.Load() && (isOutage(cause) || errors.Is(cause, errTopicDeleted)) {
+	if s.info.known && !s.resumable && (isOutage(cause) || errors.Is(cause, errTopicDeleted)) {
 		defer s.cluster.checkAll()
 		return s.fail(err)
 	}

@@ -28,9 +28,9 @@ const (
 
 // search reads the offsets that the leader's indexes cannot exclude.
 func (s *stream) search() error {
-	q := s.query
+	q := s.query.Query
 	q.From, q.To = s.next, s.end
-	if !q.Timed() && len(q.Keys) == 0 || q.To-q.From == 1 || s.cluster.caughtUp.Load() {
+	if !q.Timed() && len(q.Keys) == 0 || q.To-q.From == 1 {
 		return s.readRest()
 	}
 	for ; q.From < q.To; q.From = s.next {

@@ -11,7 +11,7 @@ import (
 type stream struct {
 	session
 	cancel  context.CancelFunc
-	query   scan.Query // its callbacks and its usage are not used
+	query   query // its callbacks and its usage are not used
 	claimed chan struct{}
 	results chan result // unbuffered; closed after err is set
 	err     error
@@ -41,9 +41,12 @@ type omission struct {
 	cause error
 }
 
-func (p *Partition) newStream(q scan.Query, allowance int64) *stream {
+func (x *omission) asError() error { return x.cause }
+
+func (p *Partition) newStream(q query, allowance int64) *stream {
 	s := &stream{session: p.newSession(), query: q, claimed: make(chan struct{}), results: make(chan result),
 		reserved: allowance, next: q.From, end: q.To, allowance: allowance, fetchBytes: max(allowance, minFetchBytes)}
+	s.readOptions = q.readOptions
 	s.ctx, s.cancel = context.WithCancel(s.ctx)
 	return s
 }

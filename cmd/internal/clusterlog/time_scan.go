@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/human"
 	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/offline/target"
 	"tidemark/record"
 )
 
@@ -35,9 +36,9 @@ func (s *stream) scanTimeRange() error {
 	if err != nil {
 		return err
 	}
-	if err = s.scanUpTo(min(end, s.end)); err == nil && end < s.info.End {
+	if err = s.scanUpTo(min(end, s.end)); err == nil && s.next < s.end {
 		s.gaps = noGaps // a record that replaces another cannot be in the time range either
-		s.advance(result{next: s.end})
+		s.advance(result{next: s.end, omission: s.omitLate(end)})
 	}
 	return err
 }
@@ -74,6 +75,9 @@ const appendTimeLateness = time.Minute
 func (s *stream) endOfTime() (int64, error) {
 	const none = math.MaxInt64
 	c := s.cluster
+	if c.MaxLateness == nil && !c.TrustAppendTime {
+		return none, nil
+	}
 	lateness := cmp.Or(c.MaxLateness, new(appendTimeLateness)).Milliseconds()
 	if s.next >= s.end || s.query.Latest < 0 || s.query.Latest >= math.MaxInt64-lateness {
 		return none, nil
@@ -94,17 +98,18 @@ func (s *stream) endOfTime() (int64, error) {
 	if c.MaxLateness == nil && (late.TimestampType() != record.LogAppendTime || !s.hasAppendTime(s.info.End-1)) {
 		return none, nil
 	}
-	c.metadata.topics[s.name.Topic].latenessNote.Do(s.noteLateness)
 	return late.NextOffset(), nil
 }
 
-func (p *Partition) noteLateness() {
+// omitLate covers the rest of the log, so that all windows of a backward search report the same omission.
+func (s *stream) omitLate(from int64) *omission {
 	lateness, origin := appendTimeLateness, "the default of --max-lateness for LogAppendTime"
-	if given := p.cluster.MaxLateness; given != nil {
+	if given := s.cluster.MaxLateness; given != nil {
 		lateness, origin = *given, "--max-lateness"
 	}
-	fmt.Fprintf(p.cluster.env.Stderr, "note: the search of %s stops early, assuming that its timestamps are out of "+
-		"order by at most %s (%s)\n", p.name.Topic, lateness, origin)
+	cause := fmt.Errorf("the search stops early and may miss matches from offset %d on, if timestamps are out of order "+
+		"by more than %s (%s)", from, lateness, origin)
+	return &omission{s.target().OmitOffsets(target.MaxLateness, from, s.info.End, "%v", cause), cause}
 }
 
 // firstDataBatch tries a few batches from an offset for a record at or after ms. A transaction marker does not count,

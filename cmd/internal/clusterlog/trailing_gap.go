@@ -3,8 +3,11 @@ package clusterlog
 import (
 	"errors"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/filter"
 	"tidemark/record"
 )
@@ -28,11 +31,68 @@ func (s session) confirmsGap(r route, q fetchQuery) bool {
 	return true
 }
 
+// sizeConfirmsGap reports whether the batches before an offset account for every byte of the leader's local log, which
+// leaves no room for a later one. It works without FindRanges, but reads the whole local log. The result is also false
+// if the first segment still holds batches below the log start offset, because no fetch returns them.
+func (s session) sizeConfirmsGap(from int64) bool {
+	leader, size := s.localSize()
+	if size <= 0 { // a broker without disks may report 0 for any log
+		return false
+	}
+	start, err := s.listOffset(earliestLocal)
+	if errors.Is(err, errUnsupported) {
+		start, err = s.listOffset(earliest)
+	}
+	if err != nil || start.offset < 0 || start.offset >= from {
+		return false
+	}
+	var counted int64
+	q := scan.Query{Filter: filter.Offsets(start.offset, from), Progress: func(int64) {}, Usage: s.usage}
+	err = s.read(query{Query: q}, func(batches []byte) error {
+		for b, err := range batchlog.Split(batches) {
+			if err == nil && b.Header.LastOffset < from {
+				counted += int64(len(b.Bytes))
+			}
+		}
+		return nil
+	}, (*omission).asError)
+	leaderAfter, sizeAfter := s.localSize()
+	return err == nil && counted == size && sizeAfter == size && leaderAfter == leader
+}
+
+// localSize returns the leader and the bytes of its local segments. The size is 0 if it is unknown, as it is to a user
+// without Describe permission on the cluster.
+func (s session) localSize() (leader route, size int64) {
+	leader, err := s.cluster.routeTo(s.name)
+	if err != nil {
+		return leader, 0
+	}
+	response, err := send[*kmsg.DescribeLogDirsResponse](leader.broker, &kmsg.DescribeLogDirsRequest{
+		Topics: []kmsg.DescribeLogDirsRequestTopic{{Topic: s.name.Topic, Partitions: []int32{s.name.Partition}}}})
+	if err != nil {
+		return leader, 0
+	}
+	for _, dir := range response.Dirs {
+		for _, t := range dir.Topics {
+			for _, p := range t.Partitions {
+				if t.Topic == s.name.Topic && p.Partition == s.name.Partition && !p.IsFuture {
+					size += p.Size
+				}
+			}
+		}
+	}
+	return leader, size
+}
+
+func (p *Partition) reportTrailingGap(from, to int64) {
+	if report := p.cluster.OnTrailingGap; report != nil {
+		report(from, to, p.name)
+	}
+}
+
 // skipConfirmedGap completes a pass.
 func (s *stream) skipConfirmedGap() {
-	if report := s.cluster.OnTrailingGap; report != nil {
-		report(s.next, s.end, s.name)
-	}
+	s.reportTrailingGap(s.next, s.end)
 	s.gaps = someGaps
 	s.advance(result{next: s.end})
 }

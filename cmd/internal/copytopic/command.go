@@ -40,9 +40,10 @@ permission on the group and the target topic. Without these permissions,
 pass --checkpoint-file. If the target does not support idempotent producers, the command
 warns that a retry may duplicate records.
 
-Kafka cannot confirm that a log ends in an offset gap. If it returns no records for the last
-local offsets until --timeout, the command reports them as unconfirmed, copies the other
-partitions and keeps its progress. This is an error unless the source topic is compacted.
+If Kafka returns no records for the last local offsets until --timeout, the command confirms an
+offset gap by the size of the log, which needs Describe permission on the source cluster. If
+that fails, it reports the offsets as unconfirmed, copies the other partitions and keeps its
+progress. This is an error unless the source topic is compacted.
 
 Each config file can also supply its address. The file in TIDEMARK_COMMAND_CONFIG describes the
 default target. For an address on the command line, it is used only if it lists that address.

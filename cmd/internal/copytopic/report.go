@@ -101,6 +101,7 @@ func (c *copier) acceptGaps(first *partition) bool {
 		c.env.Advise("topic %s is compacted, so the unconfirmed offsets are probably an offset gap", c.topic)
 	} else {
 		c.env.Advise("the copy may be incomplete: topic %s is not compacted, or this user cannot read its configs", c.topic)
+		c.env.Advise("the size of the log does not confirm a gap, or this user lacks Describe on the cluster at %s", c.from)
 	}
 	c.adviseResuming(first, nil)
 	if c.checkpoints != nil {

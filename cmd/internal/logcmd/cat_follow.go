@@ -112,7 +112,7 @@ func (f *subscriber) scanOf(t target.Target, from, to int64) partitionScan {
 		s.wanted.State = new(inspect.CatState)
 		f.scans[t.TopicPartition()], f.o.live.addedPartitions = s, true
 	}
-	s.wanted.FromOffset, s.wanted.ToOffset = &from, &to
+	s.target, s.wanted.FromOffset, s.wanted.ToOffset = t, &from, &to
 	return s
 }
 

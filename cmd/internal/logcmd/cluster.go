@@ -52,7 +52,7 @@ func (o *options) clusterTargets() ([]target.Target, error) {
 	if o.live.Cluster, err = clusterlog.Connect(o.ctx, o.env, settings); err != nil {
 		return nil, fmt.Errorf("--bootstrap-server %s: %w", o.cluster.bootstrap, err)
 	}
-	o.live.MaxLateness = o.cluster.maxLateness
+	o.live.MaxLateness, o.live.TrustAppendTime = o.cluster.maxLateness, !o.omitted.fail
 	selected, err := o.selectInCluster()
 	if err != nil {
 		return nil, err

@@ -13,8 +13,9 @@ import (
 
 const latenessHelp = `Kafka cannot look up the end of a time range, because a late record can be anywhere. The
 command therefore reads to the end of the log. With --max-lateness, it stops at the first
-record that is this much later than --to. For LogAppendTime, the default is one minute. The
-flag has no effect on directories and Tidemark brokers.`
+record that is this much later than --to, and reports the result as partial. For LogAppendTime,
+the default is one minute, except with --fail-if-partial. The flag has no effect on directories
+and Tidemark brokers.`
 
 func (o *options) addLatenessFlag(c *cobra.Command) {
 	c.Flags().Func("max-lateness", "on Kafka, assume that timestamps are out of order by at most this `DURATION`",

@@ -29,6 +29,7 @@ const (
 	Gap             OmissionReason = "gap"
 	Corrupt         OmissionReason = "corrupt"
 	Compacted       OmissionReason = "compacted"
+	MaxLateness     OmissionReason = "max-lateness"
 	OpenTransaction OmissionReason = "open-transaction"
 )
 
