@@ -24,7 +24,7 @@ type broker struct {
 	id      int32
 
 	offsets   combiner[int64, listedOffset]
-	epochEnds combiner[int32, int64]
+	epochEnds combiner[int32, epochEnd]
 	ranges    combiner[scan.Query, protocol.FindRangesResult]
 	fetches   combiner[fetchQuery, fetched]
 

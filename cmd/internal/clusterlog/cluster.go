@@ -1,5 +1,5 @@
-// Package clusterlog reads the batches of a running Tidemark or Kafka cluster for the log tools and copy-topic. Each
-// [Partition] is a [scan.Source]. It joins no group, commits no offsets and creates no topic.
+// Package clusterlog reads the batches of a running Tidemark or Kafka cluster for the log tools, copy-topic and
+// backups. Each [Partition] is a [scan.Source]. It joins no group, commits no offsets and creates no topic.
 //
 // A read is complete only when a batch or the leader accounts for its last offset; see trailing_gap.go. If compaction
 // may have removed records meanwhile, it continues to their replacements; see compaction.go.
@@ -101,6 +101,12 @@ func connect(ctx context.Context, env *cli.Env, settings cli.Properties,
 	c.ctx, c.cancel = context.WithCancel(ctx)
 	return c, nil
 }
+
+// ID returns the cluster id.
+func (c *Cluster) ID() string { return c.metadata.clusterID }
+
+// Client returns the underlying client, which makes a single attempt for each request.
+func (c *Cluster) Client() *kgo.Client { return c.admin.Client() }
 
 // Cancel ends all reads, without waiting for them.
 func (c *Cluster) Cancel() { c.cancel() }

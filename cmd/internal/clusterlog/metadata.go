@@ -28,6 +28,7 @@ const (
 // metadata holds the current leaders of the topics that existed at the time of [Connect].
 type metadata struct {
 	topics     map[string]*topic // the map itself never changes
+	clusterID  string
 	version    int16
 	refreshed  time.Time
 	refreshing chan struct{} // closed when the refresh ends; nil if there is none
@@ -46,7 +47,7 @@ type topic struct {
 type leader struct{ id, epoch int32 }
 
 func newMetadata(response *kmsg.MetadataResponse) metadata {
-	m := metadata{topics: map[string]*topic{}, version: response.Version}
+	m := metadata{topics: map[string]*topic{}, clusterID: cli.OrNull(response.ClusterID), version: response.Version}
 	for _, t := range response.Topics {
 		m.topics[cli.OrNull(t.Topic)] = &topic{id: t.TopicID, internal: t.IsInternal, leaders: map[int32]leader{}}
 	}

@@ -220,10 +220,17 @@ func (s *stream) skipOutOfRange(offset int64) error {
 	return err
 }
 
+// DeletedError says that the offsets [From, To) were deleted before they were read.
+type DeletedError struct{ From, To int64 }
+
+func (e *DeletedError) Error() string {
+	return fmt.Sprintf("offsets %d to %d were deleted during the search, by retention or DeleteRecords", e.From, e.To-1)
+}
+
 // skipDeleted moves the stream to the log start offset if it is before it.
 func (s *stream) skipDeleted(start int64) {
 	if start = min(start, s.end); start > s.next {
-		cause := fmt.Errorf("offsets %d to %d were deleted during the search, by retention or DeleteRecords", s.next, start-1)
+		cause := &DeletedError{s.next, start}
 		x := s.target().OmitOffsets(target.Gap, s.next, start, "%v", cause)
 		s.advance(result{next: start, omission: &omission{x, cause}})
 	}

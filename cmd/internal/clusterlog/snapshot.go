@@ -101,19 +101,25 @@ func (s session) checkTruncation(r route) error {
 	}
 	end, err := r.epochEnds.do(s, r.epoch, s.info.epoch)
 	if errors.Is(err, errUnsupported) {
-		end = -1
+		end.offset = -1
 	} else if err != nil {
 		return err
 	}
-	if 0 <= end && end < s.info.End {
-		return truncationError{end, s.info.End}
+	if 0 <= end.offset && end.offset < s.info.End {
+		return truncationError{end.offset, s.info.End}
 	}
 	s.info.checkedEpoch.Store(r.epoch)
 	return nil
 }
 
+// epochEnd is the leader's last epoch up to a requested one, and its end offset.
+type epochEnd struct {
+	epoch  int32
+	offset int64
+}
+
 // findEpochEnds requests the end offset of a leader epoch for each call.
-func (b *broker) findEpochEnds(calls []*call[int32, int64]) error {
+func (b *broker) findEpochEnds(calls []*call[int32, epochEnd]) error {
 	request := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	request.ReplicaID = -1
 	topics, index := byTopic(calls)
@@ -132,7 +138,7 @@ func (b *broker) findEpochEnds(calls []*call[int32, int64]) error {
 	for _, t := range response.Topics {
 		for _, p := range t.Partitions {
 			if c := index[t.Topic][p.Partition]; c != nil {
-				c.result, c.err = p.EndOffset, kerr.ErrorForCode(p.ErrorCode)
+				c.result, c.err = epochEnd{p.LeaderEpoch, p.EndOffset}, kerr.ErrorForCode(p.ErrorCode)
 			}
 		}
 	}
