@@ -31,7 +31,6 @@ func (o *options) startProgress(what string, targets []target.Target) *progress 
 	return o.startProgressOf(what, func() int64 { return target.SizeBytes(o.fs, targets) })
 }
 
-// startClusterProgress prints lines instead of a bar if standard error is not a terminal.
 func (o *options) startClusterProgress(what string, targets []target.Target) *progress {
 	var total int64
 	for _, t := range targets {
@@ -39,6 +38,11 @@ func (o *options) startClusterProgress(what string, targets []target.Target) *pr
 			total += info.End - info.Start
 		}
 	}
+	return o.startOffsetsProgress(what, total)
+}
+
+// startOffsetsProgress prints lines instead of a bar if standard error is not a terminal.
+func (o *options) startOffsetsProgress(what string, total int64) *progress {
 	if o.stderr.terminal {
 		return o.startBar(what, total, decor.CountersNoUnit("%d / %d offsets"), decor.AverageSpeed(0, "%.0f/s"))
 	}

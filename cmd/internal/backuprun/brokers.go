@@ -1,0 +1,195 @@
+package backuprun
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/human"
+	"tidemark/internal/kafka"
+)
+
+// admin sends the requests that do not concern a single partition. It makes one attempt, because passes are repeated.
+type admin struct {
+	ctx     context.Context
+	client  *kgo.Client
+	timeout time.Duration
+}
+
+// anyBroker lets the client choose.
+const anyBroker = -1
+
+func send[R kmsg.Response](a admin, broker int32, request kmsg.Request) (none R, _ error) {
+	ctx, cancel := context.WithTimeout(a.ctx, a.timeout)
+	defer cancel()
+	to, what := kmsg.Requestor(a.client), kmsg.NameForKey(request.Key())
+	if broker != anyBroker {
+		to, what = a.client.Broker(int(broker)), fmt.Sprintf("%s on broker %d", what, broker)
+	}
+	response, err := to.Request(ctx, request)
+	if err != nil {
+		return none, clusterError(fmt.Errorf("%s: %w", what, err))
+	}
+	return response.(R), nil
+}
+
+// responseError returns nil for the code 0.
+func responseError(what string, code int16) error {
+	if err := kerr.ErrorForCode(code); err != nil {
+		return clusterError(fmt.Errorf("%s: %w", what, err))
+	}
+	return nil
+}
+
+func (a admin) brokers() ([]int32, error) {
+	response, err := send[*kmsg.MetadataResponse](a, anyBroker,
+		&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
+	if err != nil {
+		return nil, err
+	}
+	if len(response.Brokers) == 0 {
+		return nil, clusterError(kerr.BrokerNotAvailable)
+	}
+	return addBrokers(nil, response), nil
+}
+
+func addBrokers(ids []int32, response *kmsg.MetadataResponse) []int32 {
+	for _, b := range response.Brokers {
+		if !slices.Contains(ids, b.NodeID) {
+			ids = append(ids, b.NodeID)
+		}
+	}
+	return ids
+}
+
+// clusterState is the union of the metadata of all brokers. Any one of them may be behind, but a broker that has become
+// a leader knows that. A name has several entries if the brokers disagree on its topic id.
+type clusterState map[string]map[kafka.UUID]*topicState
+
+type topicState struct {
+	epochs   map[int32]int32 // the highest leader epoch of each partition
+	replicas int             // the lowest number, because a reassignment adds some for a while
+}
+
+func (a admin) clusterState() (clusterState, error) {
+	ids, err := a.brokers()
+	state := clusterState{}
+	for i := 0; i < len(ids); i++ {
+		response, err := send[*kmsg.MetadataResponse](a, ids[i], kmsg.NewPtrMetadataRequest())
+		if err != nil {
+			return nil, err
+		}
+		ids = addBrokers(ids, response)
+		state.add(response.Topics)
+	}
+	return state, err
+}
+
+func (s clusterState) add(topics []kmsg.MetadataResponseTopic) {
+	for _, described := range topics {
+		name := cli.OrNull(described.Topic)
+		if s[name] == nil {
+			s[name] = map[kafka.UUID]*topicState{}
+		}
+		for _, p := range described.Partitions {
+			t := s[name][described.TopicID]
+			if t == nil {
+				t = &topicState{epochs: map[int32]int32{}, replicas: len(p.Replicas)}
+				s[name][described.TopicID] = t
+			}
+			t.epochs[p.Partition] = max(t.epochs[p.Partition], p.LeaderEpoch)
+			t.replicas = max(min(t.replicas, len(p.Replicas)), 1)
+		}
+	}
+}
+
+// topicOf returns nil if the topic was deleted.
+func (s clusterState) topicOf(l *sourceLog) *topicState {
+	return s[l.name.Topic][l.source.Info().TopicID]
+}
+
+func (s clusterState) checkLeader(l *sourceLog) error {
+	t, epoch := s.topicOf(l), l.source.LeaderEpoch()
+	switch {
+	case t == nil, len(s[l.name.Topic]) > 1:
+		return errTopicsChanged
+	case epoch >= 0 && t.epochs[l.name.Partition] > epoch:
+		return errLeaderChanged
+	}
+	return nil
+}
+
+func (s clusterState) hasPartition(matches func(kafka.TopicPartition) bool) bool {
+	for name, topics := range s {
+		for _, t := range topics {
+			for number := range t.epochs {
+				if matches(kafka.TopicPartition{Topic: name, Partition: number}) {
+					return true
+				}
+			}
+		}
+	}
+	return false
+}
+
+// checkVisible finds the topics that Metadata silently omits because the user has no permission for them.
+func (a admin) checkVisible(isMissing func(kafka.TopicPartition) bool) error {
+	stored, err := a.storedTopics()
+	request := new(kmsg.MetadataRequest)
+	for name := range stored {
+		if isMissing(kafka.TopicPartition{Topic: name}) {
+			request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+		}
+	}
+	if err != nil || len(request.Topics) == 0 {
+		return err
+	}
+	response, err := send[*kmsg.MetadataResponse](a, anyBroker, request)
+	if err != nil {
+		return err
+	}
+	var forbidden []string
+	for _, t := range response.Topics {
+		if t.ErrorCode == kerr.TopicAuthorizationFailed.Code { // any other is being created or deleted
+			forbidden = append(forbidden, cli.OrNull(t.Topic))
+		}
+	}
+	if slices.Sort(forbidden); len(forbidden) > 0 {
+		return fmt.Errorf("this user may not read the topics %s: grant Read and DescribeConfigs on them, or pass "+
+			"--exclude-topic for those that are not internal", human.List(forbidden))
+	}
+	return nil
+}
+
+// storedTopics lists the topics in the log directories of all brokers.
+func (a admin) storedTopics() (map[string]bool, error) {
+	ids, err := a.brokers()
+	topics := map[string]bool{}
+	for _, id := range ids {
+		response, err := send[*kmsg.DescribeLogDirsResponse](a, id, kmsg.NewPtrDescribeLogDirsRequest())
+		if err != nil {
+			return nil, err
+		}
+		if response.Version < firstLogDirsErrorVersion && len(response.Dirs) == 0 {
+			response.ErrorCode = kerr.ClusterAuthorizationFailed.Code
+		}
+		if err := responseError("describe the log directories", response.ErrorCode); err != nil {
+			return nil, err
+		}
+		for _, dir := range response.Dirs {
+			for _, t := range dir.Topics {
+				topics[t.Topic] = true
+			}
+		}
+	}
+	return topics, err
+}
+
+// Before firstLogDirsErrorVersion, a broker denies DescribeLogDirs with an empty response.
+const firstLogDirsErrorVersion = 3

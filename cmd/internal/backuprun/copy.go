@@ -1,0 +1,189 @@
+package backuprun
+
+import (
+	"cmp"
+	"errors"
+
+	"tidemark/cmd/internal/clusterlog"
+	"tidemark/internal/kafka"
+	"tidemark/internal/offline/backup"
+	"tidemark/internal/offline/backup/cut"
+	"tidemark/record"
+)
+
+// partition brings one copy up to date. If the copy cannot be continued, for whatever reason, it starts a new one.
+type partition struct {
+	*sourceLog
+	pass    *pass
+	topic   *topic
+	history cut.Log // the sampler adds the observations
+
+	// These fields belong to the goroutine that copies.
+	copy        *backup.Copy // nil until it is prepared
+	start, next int64        // the log start offset, and the end of the copy
+	mustRestart bool         // the copy cannot be continued
+	err         error        // after which nothing is copied
+}
+
+func (p *pass) newPartition(t *topic, l *sourceLog) *partition {
+	return &partition{sourceLog: l, pass: p, topic: t, start: l.source.Info().Start,
+		err: l.sampleErr, history: cut.Log{Observations: []cut.Observation{{After: -1, Offset: l.firstEnd}}}}
+}
+
+// prepare decides whether the copy can be continued. Later calls do nothing.
+func (p *partition) prepare() {
+	if p.err = cmp.Or(p.err, p.topic.err); p.err != nil || p.copy != nil {
+		return
+	}
+	p.copy = p.pass.writer.Copy(p.name)
+	state, err := p.copy.State()
+	continues := false
+	if err == nil {
+		continues, err = p.continues(state)
+	}
+	switch {
+	case err != nil:
+		p.err = err
+	case continues: // a new leader may not know the latest log start offset yet
+		p.start, p.next = max(p.start, state.First), state.Next
+	default:
+		p.next = p.start
+		p.mustRestart = true
+	}
+}
+
+func (p *partition) continues(s backup.State) (bool, error) {
+	switch {
+	case !s.Exists, s.TopicID != p.topic.ID:
+		return false, nil
+	case p.start >= s.Next && p.start > s.First: // all its records were deleted, and should expire in the backup too
+		return false, nil
+	case p.topic.compacted && s.InPoint && s.Next > s.First && s.Created.Before(p.pass.keptSince()):
+		return false, nil // so should the records that compaction has removed
+	}
+	same, err := p.hasSameHistory(s)
+	if err == nil && !same {
+		p.pass.note("%v is copied again, because the cluster no longer has the end of its copy", p.name)
+	}
+	return same, err
+}
+
+// hasSameHistory detects a truncation. Without topic ids or leader epochs, that takes a fetch of the last batch.
+func (p *partition) hasSameHistory(s backup.State) (same bool, err error) {
+	switch {
+	case s.Next > p.source.Info().End:
+		return false, nil
+	case s.BatchEnd <= p.start:
+		return true, nil
+	case s.TopicID != kafka.ZeroUUID && s.Epoch >= 0:
+		same, err = p.source.HasEpochUpTo(s.Epoch, s.BatchEnd)
+		return same, clusterError(err)
+	}
+	err = p.pass.read(p.sourceLog, s.BatchEnd-1, s.BatchEnd, func(batches []byte) error {
+		h, err := record.ParseHeader(batches)
+		same = h.NextOffset() == s.BatchEnd && h.CRC == s.LastCRC
+		return err
+	})
+	return same, err
+}
+
+// copyUpTo copies the batches below a high watermark.
+func (p *partition) copyUpTo(end int64, progress func(offsets int64)) {
+	for p.err == nil && (p.mustRestart || p.next < end) {
+		isNew := p.mustRestart
+		if isNew {
+			p.mustRestart, p.next, p.history.Markers = false, p.start, nil
+			if p.err = p.copy.Restart(p.topic.ID, p.start); p.err != nil {
+				return
+			}
+		}
+		valid, err := p.appendUpTo(end, progress)
+		switch deleted, ok := errors.AsType[*clusterlog.DeletedError](err); {
+		case ok:
+			p.noteOvertaken()
+			p.start, p.mustRestart = deleted.To, true
+		case valid:
+			p.err = err
+		case !isNew:
+			p.mustRestart = true
+		default: // the next attempt may fare no better, so it is left to the next pass
+			p.topic.overtaken.Store(true)
+			p.err = cmp.Or(p.copy.Restart(p.topic.ID, p.start), err, errOvertaken)
+		}
+	}
+}
+
+// noteOvertaken records that offsets are missing. If that was known before the first sample, they were also missing at
+// the time of the cut. Otherwise the copy is only good for a later one.
+func (p *partition) noteOvertaken() {
+	if p.pass.sampler.started.Load() {
+		p.topic.overtaken.Store(true)
+	}
+}
+
+// appendUpTo reports whether the copy is still valid. After a gap, it may hold a record without the tombstone or abort
+// marker that cancels it.
+func (p *partition) appendUpTo(end int64, progress func(offsets int64)) (valid bool, _ error) {
+	state, err := p.copy.State()
+	if err != nil {
+		return true, err
+	}
+	from, seen := p.next, coverage{next: p.next}
+	mayHaveGaps := func() bool { return from <= p.start || p.isRecent(state) }
+	err = p.pass.read(p.sourceLog, from, end, func(batches []byte) error {
+		if err := seen.add(batches, p.noteMarker); err != nil {
+			return err
+		}
+		if seen.hasGaps && !mayHaveGaps() {
+			return errOvertaken
+		}
+		progress(seen.next - p.next)
+		p.next = seen.next
+		return p.copy.Append(batches)
+	})
+	if !seen.hasGaps && (err != nil || seen.next >= end) {
+		return true, err
+	}
+	if !mayHaveGaps() || p.topic.compacted && !p.isRecent(state) && (err != nil || !p.isUnchanged(from, seen)) {
+		return false, err
+	}
+	if p.noteOvertaken(); err != nil || p.next >= end {
+		return true, err
+	}
+	p.next = end
+	return true, p.copy.SkipTo(end)
+}
+
+// isRecent reports whether a new copy is still certain to get every tombstone and marker that it needs. They remain for
+// delete.retention.ms after the start of the compaction that removes the records which they cancel. Half of that time
+// is left for the compaction itself.
+func (p *partition) isRecent(s backup.State) bool {
+	return !s.InPoint && p.pass.Env.Now().Sub(s.Created).Milliseconds() < p.topic.deleteRetentionMs/2
+}
+
+// isUnchanged reads the copied offsets again. If all records are still there, no tombstone has canceled any.
+func (p *partition) isUnchanged(from int64, copied coverage) bool {
+	again := coverage{next: from}
+	err := p.pass.read(p.sourceLog, from, copied.next, func(batches []byte) error { return again.add(batches, nil) })
+	return err == nil && again.records == copied.records
+}
+
+func (p *partition) noteMarker(h record.Header, _ []byte) error {
+	if h.IsControl() && h.BaseOffset >= p.firstEnd {
+		addTo(&p.history.Markers, h.ProducerID, cut.Marker{Offset: h.BaseOffset, Epoch: h.ProducerEpoch})
+	}
+	return nil
+}
+
+func addTo[T any](byProducer *map[int64][]T, producer int64, item T) {
+	if *byProducer == nil {
+		*byProducer = map[int64][]T{}
+	}
+	(*byProducer)[producer] = append((*byProducer)[producer], item)
+}
+
+func (p *partition) close() {
+	if p.copy != nil {
+		p.err = cmp.Or(p.copy.Close(), p.err)
+	}
+}

@@ -1,0 +1,78 @@
+package backuprun
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/human"
+	"tidemark/internal/kafka"
+)
+
+// temporaryError is a failure that another pass may not have.
+type temporaryError struct{ error }
+
+func (e temporaryError) Unwrap() error { return e.error }
+
+func isTemporary(err error) bool { return errors.As(err, new(temporaryError)) }
+
+var (
+	errLeaderChanged error = temporaryError{errors.New("the leader changed while the offsets were sampled")}
+	errOvertaken     error = temporaryError{errors.New("records were deleted or compacted before they were copied")}
+	errTopicsChanged error = temporaryError{errors.New("topics were created or deleted while the offsets were sampled")}
+	errNoCut         error = temporaryError{errors.New("no consistent cut was found: transactions end faster than the " +
+		"brokers respond, or one cannot complete; run the backup closer to the brokers")}
+)
+
+const permissions = "Read and DescribeConfigs on the topics, including Kafka's internal ones, " +
+	"Describe and DescribeConfigs on the cluster, and DescribeConfigs on groups"
+
+// clusterError classifies the result of a request.
+func clusterError(err error) error {
+	switch {
+	case errors.Is(err, kerr.TopicAuthorizationFailed), errors.Is(err, kerr.ClusterAuthorizationFailed),
+		errors.Is(err, kerr.GroupAuthorizationFailed):
+		return fmt.Errorf("%w (a backup needs %s)", err, permissions)
+	case err == nil, errors.Is(err, kerr.CorruptMessage), cli.AuthFailure(err) != nil:
+		return err
+	}
+	return temporaryError{err}
+}
+
+// failures collects the reasons why a pass has no restore point. A permanent one hides those that are temporary.
+type failures struct {
+	first  error
+	others []string // partitions
+}
+
+func (f *failures) add(err error) (isFirst bool) {
+	if isFirst = err != nil && (f.first == nil || severity(err) > severity(f.first)); isFirst {
+		*f = failures{first: err}
+	}
+	return isFirst
+}
+
+func (f *failures) addPartition(tp kafka.TopicPartition, err error) {
+	if err != nil && !f.add(fmt.Errorf("%v: %w", tp, err)) && severity(err) == severity(f.first) {
+		f.others = append(f.others, tp.String())
+	}
+}
+
+func severity(err error) int {
+	switch {
+	case errors.Is(err, errOvertaken):
+		return 0
+	case isTemporary(err):
+		return 1
+	}
+	return 2
+}
+
+func (f *failures) err() error {
+	if len(f.others) == 0 {
+		return f.first
+	}
+	return fmt.Errorf("%w; also failed: %s", f.first, human.List(f.others))
+}

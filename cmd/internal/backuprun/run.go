@@ -1,0 +1,142 @@
+// Package backuprun adds a restore point to a backup. It is an ordinary client of Tidemark or Kafka.
+//
+// A run consists of passes. Each samples the high watermarks, copies the batches up to them, and asks package cut for
+// a consistent cut. If there is none, or the cluster has changed in a way that voids the samples, another pass follows.
+// What was copied stays, so the passes get shorter.
+package backuprun
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/base/await"
+	"tidemark/internal/offline/backup"
+)
+
+// Options describe a run.
+type Options struct {
+	Env    *cli.Env
+	Client cli.Properties
+	Dir    backup.Dir
+	// Wanted selects the topics, other than Kafka's internal ones. Each of Patterns is expected to match one.
+	Wanted   func(topic string) bool
+	Patterns []string
+	// MetadataDir is a log directory with the SCRAM credentials. WithoutCredentials accepts that there is none.
+	MetadataDir        string
+	WithoutCredentials bool
+
+	Keep     time.Duration // 0 keeps all points
+	Timeout  time.Duration // for passes that bring the run no closer to a point
+	Throttle int64         // bytes per second, if positive
+	// Progress is called when a pass begins to copy. The first result may be called concurrently.
+	Progress func(offsets int64) (add func(offsets int64), end func())
+}
+
+// Result describes a run, even one that has failed.
+type Result struct {
+	Point        *backup.Point // nil if none was added
+	FetchedBytes int64
+	Passes       int
+	Expired      int      // restore points
+	Damage       []string // of earlier points
+}
+
+// run is the state that outlives a pass.
+type run struct {
+	Options
+	writer    *backup.Writer // nil until the cluster id is known
+	clusterID string
+	limiter   *rate.Limiter
+	fetched   atomic.Int64
+
+	transactionOffsets []backup.EpochOffset
+	failedCuts         int
+	overtaken          map[string]int // by topic, the passes in which records vanished before they were copied
+}
+
+func newRun(o Options) *run {
+	r := &run{Options: o, limiter: rate.NewLimiter(rate.Inf, throttleBytes), overtaken: map[string]int{}}
+	if o.Throttle > 0 {
+		r.limiter.SetLimit(rate.Limit(o.Throttle))
+	}
+	return r
+}
+
+// Run copies what is new, adds a restore point, and removes the expired ones.
+func Run(ctx context.Context, o Options) (result Result, err error) {
+	r := newRun(o)
+	if result.Point, result.Passes, err = r.addPoint(ctx); r.writer == nil {
+		return result, err
+	}
+	if err == nil {
+		if result.Expired, err = r.writer.Expire(r.keptSince()); err != nil {
+			err = fmt.Errorf("remove the expired restore points: %w", err)
+		}
+	}
+	result.FetchedBytes, result.Damage = r.fetched.Load(), r.writer.Damage()
+	return result, errors.Join(err, r.writer.Close())
+}
+
+// catchUpBytes is the size from which a pass counts as progress, provided that it is much smaller than all before it.
+const catchUpBytes = 16 << 20
+
+func (r *run) addPoint(ctx context.Context) (_ *backup.Point, passes int, _ error) {
+	var deadline time.Time
+	var noted string
+	for number, smallest := 1, int64(math.MaxInt64); ; number++ {
+		before := r.fetched.Load()
+		point, err := r.runPass(ctx, number)
+		if !isTemporary(err) {
+			return point, number, err
+		}
+		if size := r.fetched.Load() - before; number == 1 || catchUpBytes <= size && size < smallest/2 {
+			deadline, smallest = time.Now().Add(r.Timeout), size
+		}
+		if time.Now().After(deadline) {
+			return nil, number, fmt.Errorf("gave up after %s (--timeout): %w", r.Timeout, err)
+		}
+		if !await.Sleep(ctx, cli.Backoff(number)) {
+			return nil, number, ctx.Err()
+		}
+		if number > usualPasses && err.Error() != noted {
+			noted = err.Error()
+			r.note("trying again: %v", err)
+		}
+	}
+}
+
+// usualPasses is how many passes may fail in a healthy cluster. Cron would send mail for a message about them.
+const usualPasses = 2
+
+func (r *run) note(format string, args ...any) {
+	fmt.Fprintf(r.Env.Stderr, "note: "+format+"\n", args...)
+}
+
+// keptSince returns the zero time if everything is kept.
+func (r *run) keptSince() time.Time {
+	if r.Keep == 0 {
+		return time.Time{}
+	}
+	return r.Env.Now().Add(-r.Keep)
+}
+
+// openBackup locks the backup when it is first called, and checks that every connection reaches the same cluster.
+func (r *run) openBackup(clusterID string) (err error) {
+	if r.writer == nil {
+		if r.writer, err = r.Dir.OpenWriter(clusterID, r.Env.Now); err != nil {
+			return err
+		}
+		r.clusterID, r.transactionOffsets = clusterID, r.writer.Last().TransactionOffsets
+	}
+	if clusterID != r.clusterID {
+		return fmt.Errorf("the cluster id has changed from %s to %s", r.clusterID, clusterID)
+	}
+	return nil
+}

@@ -1,0 +1,165 @@
+package logcmd
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"tidemark/cmd/internal/backuprun"
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/human"
+	"tidemark/internal/kafka"
+	"tidemark/internal/offline/backup"
+	"tidemark/internal/offline/rescue"
+)
+
+const backupCreateHelp = `Create copies the records that BACKUP does not have yet, and adds a restore point. It is an
+ordinary client, and changes nothing in the cluster. Run it near the brokers: the more
+transactions end per second, the faster their responses have to be.
+
+The user needs Read and DescribeConfigs on the topics, including Kafka's internal ones,
+Describe and DescribeConfigs on the cluster, and DescribeConfigs on groups. No request returns
+SCRAM credentials, so --metadata-dir reads them from the metadata log of any running node.
+
+A run that fails or is interrupted adds no restore point and damages none. The next run
+continues with what it has copied. If a partition is offline, the others are copied first.
+
+With --json, it prints objects of type "warning", and one of type "summary" for a new point.
+
+Exit status: 0 a complete restore point was added; 1 it was added, but it omits something or
+an earlier one is damaged; 2 the command failed.`
+
+// backupSummary is the JSON result of backup create.
+type backupSummary struct {
+	Type         string `json:"type"` // "summary"
+	Point        int    `json:"point"`
+	TimeMs       int64  `json:"timeMs"`
+	Topics       int    `json:"topics"`
+	Partitions   int    `json:"partitions"`
+	FetchedBytes int64  `json:"fetchedBytes"`
+	Passes       int    `json:"passes"`
+	Expired      int    `json:"expired"`
+	Left         int    `json:"left"` // number of warnings with Left set
+}
+
+func backupCreateCommand(o *options) *cobra.Command {
+	b := backuprun.Options{Env: o.env}
+	c := &cobra.Command{Use: "create BACKUP", Short: "Copy the new records of a running cluster, and add a restore point",
+		Long: backupCreateHelp, Args: backupArgs,
+		Example: "  tidemark backup create --bootstrap-server kafka1:9092 --keep 720h /backup"}
+	f := c.Flags()
+	f.StringVar(&o.cluster.bootstrap, "bootstrap-server", "", "`HOST:PORT` of a broker; separate several with commas")
+	f.StringVar(&o.cluster.clientConfig, "command-config", "", cli.ConfigFlagHelp)
+	f.StringVar(&b.MetadataDir, "metadata-dir", "", "log `DIR` of a running node, for the SCRAM credentials")
+	f.BoolVar(&b.WithoutCredentials, "without-credentials", false,
+		"exit with 0 even if SCRAM credentials or secret configs are omitted")
+	f.DurationVar(&b.Keep, "keep", 0, "remove the points that no restore within this `DURATION` needs (default: keep all)")
+	f.DurationVar(&b.Timeout, "timeout", 2*time.Minute, "fail after this `DURATION` without progress")
+	f.Var((*cli.Rate)(&b.Throttle), "throttle", "limit the `RATE` of the copy in bytes per second, such as 50MB")
+	f.StringSliceVar(&o.topics, "topic", nil, "only topics with these `NAMES`; * and ? match as in a shell")
+	excluded := f.StringSlice("exclude-topic", nil, "omit the topics with these `NAMES`")
+	noFiles(c, "topic", "exclude-topic", "bootstrap-server", "keep", "timeout", "throttle")
+	c.PreRunE = o.rejectEmpty("topic", "exclude-topic", "metadata-dir")
+	c.RunE = func(_ *cobra.Command, args []string) (err error) {
+		if b.Keep < 0 || b.Timeout <= 0 {
+			return errors.New("--keep and --timeout need a positive duration, such as 720h or 2m")
+		}
+		if b.Wanted, err = o.backupTopicFilter(*excluded); err != nil {
+			return err
+		}
+		if b.Client, err = o.clientSettings(); err != nil {
+			return err
+		}
+		b.Dir, b.Patterns = backup.Dir{FS: o.fs, Path: args[0]}, o.topics
+		return o.createBackup(b)
+	}
+	return c
+}
+
+func backupArgs(c *cobra.Command, args []string) error {
+	if len(args) != 1 || args[0] == "" {
+		return fmt.Errorf("specify one backup directory: tidemark backup %s", c.Use)
+	}
+	if strings.Contains(args[0], "://") {
+		return fmt.Errorf("%s: a backup is a local directory; transfer it with a tool such as rclone or restic", args[0])
+	}
+	return nil
+}
+
+func (o *options) backupTopicFilter(excluded []string) (func(topic string) bool, error) {
+	for i, pattern := range excluded {
+		excluded[i] = strings.TrimSpace(pattern)
+		if _, err := path.Match(pattern, ""); err != nil {
+			return nil, fmt.Errorf("--exclude-topic %s: %w", pattern, err)
+		}
+		if kafka.IsInternalTopic(excluded[i]) {
+			return nil, fmt.Errorf("--exclude-topic %s: a backup needs Kafka's internal topics", pattern)
+		}
+	}
+	_, err := o.wantedTopic("")
+	return func(topic string) bool {
+		return o.wantedPartition(topic, 0) && !slices.ContainsFunc(excluded, func(pattern string) bool {
+			matches, _ := path.Match(pattern, topic)
+			return matches
+		})
+	}, err
+}
+
+func (o *options) createBackup(b backuprun.Options) error {
+	zone, err := o.location()
+	if err != nil {
+		return err
+	}
+	o.env.BriefWarnings = true
+	b.Progress = func(offsets int64) (func(int64), func()) {
+		bar := noProgress()
+		if offsets > 0 {
+			bar = o.startOffsetsProgress("copy", offsets)
+		}
+		return bar.add, bar.end
+	}
+	result, err := backuprun.Run(o.ctx, b)
+	summary := backupSummary{Type: "summary", FetchedBytes: result.FetchedBytes, Passes: result.Passes,
+		Expired: result.Expired}
+	warn := func(kind, what string, left bool) {
+		if o.printRescue(rescue.Warning{Type: "warning", Kind: kind, What: what, Left: left}, zone); left {
+			summary.Left++
+		}
+	}
+	for _, what := range result.Damage {
+		warn("damage", what, true)
+	}
+	point := result.Point
+	if point == nil {
+		return fmt.Errorf("no restore point was added: %w", err)
+	}
+	for _, x := range point.Omitted {
+		warn(x.Kind, x.What, !x.Accepted)
+	}
+	summary.Point, summary.TimeMs, summary.Topics = point.Number, point.TimeMs, len(point.Topics)
+	for _, t := range point.Topics {
+		summary.Partitions += len(t.Partitions)
+	}
+	if o.printBackupSummary(summary, zone); err == nil && summary.Left > 0 {
+		return &cli.Exit{Code: 1}
+	}
+	return err
+}
+
+func (o *options) printBackupSummary(s backupSummary, zone *time.Location) {
+	if o.json {
+		_ = o.emit(s) // o.stdout records write errors
+		return
+	}
+	fmt.Fprintf(o.env.Stdout, "added restore point %d at %s: %s, %s, %s fetched\n", s.Point,
+		human.FormatTime(s.TimeMs, zone), numFmt.Count(int64(s.Topics), "topic"),
+		numFmt.Count(int64(s.Partitions), "partition"), human.FormatBytes(s.FetchedBytes))
+	if s.Expired > 0 {
+		fmt.Fprintln(o.env.Stdout, "removed", numFmt.Count(int64(s.Expired), "expired restore point"))
+	}
+}
