@@ -27,7 +27,7 @@ type Copy struct {
 	point         *Partition // from the last point, or nil if that does not use this copy
 	exists        bool
 	needsRecovery bool     // files may not describe the directory
-	unsavedGap    bool     // recovery stops at a gap in the offsets, unless progressFile covers it
+	unsavedGap    bool     // recovery stops at a gap in the offsets, unless ProgressFile covers it
 	file          vfs.File // the active segment, while it is open
 	err           error    // the first I/O error; only the next run can continue after it
 }
@@ -119,7 +119,7 @@ func (c *Copy) roll(base int64) error {
 	}
 	c.files.Segments, c.files.Next = append(c.files.Segments, Segment{Base: base}), base
 	if c.err = c.w.dir.touch(c.path(c.files.active().name())); c.err == nil {
-		c.err = writeJSON(c.w.dir.FS, c.path(progressFile), c.files)
+		c.err = writeJSON(c.w.dir.FS, c.path(ProgressFile), c.files)
 	}
 	return c.err
 }
@@ -217,7 +217,7 @@ func (c *Copy) Close() error {
 		c.err, c.file = cmp.Or(c.err, c.file.Sync(), c.file.Close()), nil
 	}
 	if c.unsavedGap && c.err == nil {
-		c.err, c.unsavedGap = writeJSON(c.w.dir.FS, c.path(progressFile), c.files), false
+		c.err, c.unsavedGap = writeJSON(c.w.dir.FS, c.path(ProgressFile), c.files), false
 	}
 	return c.err
 }

@@ -13,14 +13,17 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/storage/logdir"
 	"tidemark/vfs"
 )
 
+// ProgressFile is in each copy, and holds the [Files] from which an interrupted run is continued.
+const ProgressFile = "tidemark.copy"
+
 const (
-	identityFile = "tidemark.backup"
+	identityFile = logdir.BackupFile
 	pointsDir    = "points"
-	retiredDir   = "retired"
-	progressFile = "tidemark.copy"    // in a copy: the Files from which an interrupted run is continued
+	retiredDir   = logdir.BackupRetiredDir
 	damagedFile  = "tidemark.damaged" // in a copy: makes the next run replace it
 )
 

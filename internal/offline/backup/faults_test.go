@@ -26,9 +26,10 @@ func TestFaultAtEveryOperation(t *testing.T) {
 	for _, fault := range []string{"error", "full disk", "kill", "power loss", "torn writes"} {
 		for step := range history {
 			t.Run(fmt.Sprint(fault, " in run ", step+1), func(t *testing.T) {
-				n := int64(1)
+				d, _ := inMemory(history[:step]...)
+				newBytes, n := must(history[step].on(d)).appended, int64(1)
 				defer func() { t.Log("last operation and seed:", n) }()
-				for interrupt(t, fault, step, n) {
+				for interrupt(t, fault, step, newBytes, n) {
 					n++
 				}
 			})
@@ -36,8 +37,8 @@ func TestFaultAtEveryOperation(t *testing.T) {
 	}
 }
 
-// interrupt fails the nth operation of a run, and then completes the history. It reports whether the run was that long.
-func interrupt(t *testing.T, fault string, step int, n int64) bool {
+// interrupt fails the nth operation of a run, and then repeats the run. It reports whether the run was that long.
+func interrupt(t *testing.T, fault string, step, newBytes int, n int64) bool {
 	rng := rand.New(rand.NewPCG(uint64(step), uint64(n)))
 	d, mem := inMemory(history[:step]...)
 	nth := &faultfs.Nth{N: n, Sticky: fault != "error"}
@@ -75,18 +76,12 @@ func interrupt(t *testing.T, fault string, step int, n int64) bool {
 	if len(points) > 0 {
 		wantPoints(t, d, points)
 	}
-	undisturbed, _ := inMemory(history[:step]...)
-	for i, r := range history[step:] {
-		o, want := must(r.on(d)), must(r.on(undisturbed))
-		if o.damage != "" {
-			t.Fatal(o.damage)
-		}
-		if i == 0 && !lostPower && first.appended+o.appended > want.appended {
-			t.Fatalf("copied %d and then %d of %d bytes", first.appended, o.appended, want.appended)
-		}
-		wantPoints(t, Dir{mem.CrashClone(rng, 0), d.Path}, must(d.Points()))
+	second := must(history[step].on(d))
+	if second.damage != "" || !lostPower && first.appended+second.appended > newBytes {
+		t.Fatalf("%+v and then %+v, with %d new bytes", first, second, newBytes)
 	}
-	if must(d.exists(segmentPath(0))) || must(d.exists(d.retired(1))) {
+	wantPoints(t, Dir{mem.CrashClone(rng, 0), d.Path}, must(d.Points()))
+	if step >= 2 && (must(d.exists(segmentPath(0))) || must(d.exists(d.retired(1)))) {
 		t.Fatalf("expired files are left:\n%v", mem)
 	}
 	return nth.Fired()

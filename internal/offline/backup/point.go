@@ -94,6 +94,15 @@ func (s *Segment) add(data []byte) {
 
 func (f *Files) active() *Segment { return &f.Segments[len(f.Segments)-1] }
 
+// from omits the segments that end before an offset.
+func (f *Files) from(offset int64) Files {
+	rest := *f
+	for len(rest.Segments) > 1 && rest.Segments[1].Base <= offset {
+		rest.Segments = rest.Segments[1:]
+	}
+	return rest
+}
+
 func (f *Files) size() (n int64) {
 	for _, s := range f.Segments {
 		n += s.Bytes

@@ -22,7 +22,7 @@ func (c *Copy) load(l Log) error {
 	if err != nil || diff.damage == nil {
 		return err
 	}
-	c.w.report("%v; %v is copied again, but earlier restore points remain damaged", diff.damage, c.name)
+	c.w.report("%v; %v is copied again", diff.damage, c.name)
 	// Even a lost copy needs a retired directory, or its points would refer to the next copy. The file in it is for
 	// tools that drop empty directories.
 	if err := cmp.Or(c.w.dir.makeDir(c.dir()), c.w.dir.markDamaged(c.dir())); err != nil {
@@ -121,10 +121,10 @@ func (c *Copy) recover() error {
 	return cmp.Or(c.file.Truncate(c.files.active().Bytes), c.Close(), fsys.SyncDir(c.dir()))
 }
 
-// loadProgress uses progressFile if it is intact, is not behind the last point, and matches the directory.
+// loadProgress uses ProgressFile if it is intact, is not behind the last point, and matches the directory.
 func (c *Copy) loadProgress() error {
 	var saved Files
-	err := readJSON(c.w.dir.FS, c.path(progressFile), &saved)
+	err := readJSON(c.w.dir.FS, c.path(ProgressFile), &saved)
 	if err == nil && c.point == nil {
 		c.topicID, err = checkpoint.ReadPartitionMetadata(c.w.dir.FS, c.path(layout.PartitionMetadataFile))
 	}

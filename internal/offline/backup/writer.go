@@ -216,10 +216,7 @@ func (w *Writer) Add(p *Point) error {
 			if err := cmp.Or(c.ready(), c.Close()); err != nil {
 				return err
 			}
-			part.Files = c.files
-			for len(part.Files.Segments) > 1 && part.Files.Segments[1].Base <= part.Start {
-				part.Files.Segments = part.Files.Segments[1:]
-			}
+			part.Files = c.files.from(part.Start)
 			part.Bytes, used[c] = part.Files.size(), part
 		}
 	}
@@ -234,7 +231,7 @@ func (w *Writer) Add(p *Point) error {
 			return err
 		}
 	}
-	if err := w.dir.FS.SyncDir(w.dir.Path); err != nil {
+	if err := cmp.Or(w.repairRetired(), w.dir.FS.SyncDir(w.dir.Path)); err != nil {
 		return err
 	}
 	if err := w.dir.write(p); err != nil {

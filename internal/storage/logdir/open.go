@@ -116,6 +116,9 @@ func (m *Manager) openOne(path string) (*directory, error) {
 	if _, err := m.opts.FS.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return other, nil
 	}
+	if err := RejectBackup(m.opts.FS, path); err != nil {
+		return nil, err
+	}
 	d, err := m.openDirectory(path, false)
 	switch {
 	case err == nil:
