@@ -243,7 +243,9 @@ func (o *options) printVerdict(s verdict, failing bool) {
 	if s.ZooKeeperMode {
 		parts = append(parts, "from ZooKeeper mode, so there is no metadata log to check")
 	}
-	if s.InUse {
+	if s.Backup {
+		parts = append(parts, `this is a backup: run "tidemark backup verify" to check for missing data`)
+	} else if s.InUse {
 		parts = append(parts, "a broker is using this directory")
 	}
 	fmt.Fprintln(o.env.Stdout, word+": "+strings.Join(parts, "; "))

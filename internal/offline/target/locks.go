@@ -11,6 +11,7 @@ import (
 
 	"tidemark/internal/offline/owner"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logdir"
 	"tidemark/vfs"
 )
 
@@ -22,8 +23,11 @@ type Lock struct {
 	made bool // the lock file did not exist before
 }
 
-// TakeLock locks a log directory. If a broker uses it, the error wraps [vfs.ErrLocked].
+// TakeLock locks a log directory, and rejects a backup. If a broker uses it, the error wraps [vfs.ErrLocked].
 func TakeLock(fsys vfs.FS, dir string) (*Lock, error) {
+	if err := logdir.RejectBackup(fsys, dir); err != nil {
+		return nil, err
+	}
 	name := filepath.Join(dir, layout.LockFile)
 	_, statErr := fsys.Stat(name)
 	held, err := fsys.Lock(name)
@@ -72,7 +76,9 @@ func DirsToLock(fsys vfs.FS, targets []Target) (dirs []string) {
 	for _, t := range targets {
 		realDir := realPath(t.Dir)
 		if realDirs[realDir] = true; isNew(filepath.Dir(realDir)) {
-			dirs = append(dirs, LogDirs(fsys, []string{filepath.Dir(realDir)})...)
+			if dir := filepath.Dir(realDir); logdir.IsBackup(fsys, dir) || len(LogDirs(fsys, []string{dir})) > 0 {
+				dirs = append(dirs, dir)
+			}
 		}
 	}
 	for _, dir := range lockedDirs(fsys) {

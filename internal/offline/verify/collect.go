@@ -26,6 +26,7 @@ func (v *verifier) finish(p *partitionCheck) {
 		return
 	}
 	v.summary.Partitions++
+	v.summary.Backup = v.summary.Backup || v.inBackup(p.target.Dir)
 	end := int64(0)
 	for i := range p.reports {
 		r := &p.reports[i]
@@ -72,6 +73,9 @@ func (v *verifier) finish(p *partitionCheck) {
 
 func (v *verifier) report(all []Finding) {
 	for _, f := range all {
+		if v.normalInBackup(f) {
+			continue
+		}
 		v.summary.Findings[f.Severity]++
 		v.summary.MissingRecords += f.missing
 		if f.Kind == PartitionMissing {

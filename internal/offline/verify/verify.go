@@ -74,6 +74,8 @@ type Summary struct {
 	// ZooKeeperMode is true if a log directory is from a ZooKeeper-mode broker. Its list of topics is in ZooKeeper, and
 	// was not checked.
 	ZooKeeperMode bool `json:"zooKeeperMode,omitempty"`
+	// Backup is true if a partition belongs to a backup. Its manifests were not checked.
+	Backup bool `json:"backup,omitempty"`
 }
 
 // Found returns the total number of findings.
