@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
@@ -85,6 +87,22 @@ func TestBackwardSearchWaitsOnceForAGap(t *testing.T) {
 				t.Errorf("got %+v", w)
 			}
 		}
+	})
+}
+
+func TestFailedBackwardSearchReportsAllUnreadOffsets(t *testing.T) {
+	simulate(t, func(t *testing.T, b *fakeBroker) {
+		b.write(-1, 1, sequence(100)...)
+		p := b.open()[0]
+		b.change(func() {
+			b.onFetch = func(r *kmsg.FetchResponse) { r.Topics[0].Partitions[0].ErrorCode = kerr.KafkaStorageError.Code }
+		})
+		tail := inspect.NewTail(nil, p.target(), commitlog.Config{}, inspect.CatOptions{Omit: p.cluster.omit}, nil, 1)
+		inspect.FindLast(tail)
+		if _, err := tail.Result(); !strings.Contains(fmt.Sprint(err), "object storage") {
+			t.Errorf("got %v", err)
+		}
+		wantOmissions(t, p, "unreadable 35 100", "unreadable 0 35")
 	})
 }
 

@@ -154,6 +154,9 @@ func isOutage(err error) bool {
 }
 
 func (s session) giveUp(cause error, waited time.Duration) error {
+	if errors.Is(cause, kerr.KafkaStorageError) { // its own text mentions only the disk
+		cause = fmt.Errorf("the broker cannot read its disk or object storage: %w", cause)
+	}
 	err := fmt.Errorf("%w (%w after %s)", cause, ErrTimeout, waited.Round(time.Second))
 	if s.info.known && !s.resumable && (isOutage(cause) || errors.Is(cause, errTopicDeleted)) {
 		defer s.cluster.checkAll()

@@ -2,6 +2,8 @@ package inspect
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"slices"
 
 	"tidemark/internal/offline/scan"
@@ -83,6 +85,11 @@ func (l *Tail) searchWindow() {
 	l.err = Print(l.fs, l.target, l.config, o, l.registry, Output{Format: noText, Add: l.add})
 	l.trim()
 	l.searched, l.windowSize = o.Window.From, min(windowGrowth*l.windowSize, o.Window.From)
+	failed := l.target.Source != nil && l.err != nil && !errors.Is(l.err, context.Canceled)
+	if failed && l.start < l.searched { // a source reports only the offsets of the failed window
+		l.wanted.omit(l.target.OmitOffsets(target.Unreadable, l.start, l.searched, "offsets %d to %d were not searched",
+			l.start, l.searched-1))
+	}
 	if l.done() && l.unstable != nil {
 		l.wanted.omit(*l.unstable)
 	}
