@@ -110,6 +110,8 @@ func (o *options) printRescue(v any, zone *time.Location) {
 			human.FormatTime(v.Timestamp, zone), key, value)
 	case rescue.RestoredTopic:
 		o.printRestoredTopic(v, zone)
+	case rescue.RestoredNode:
+		o.printRestoredNode(v, zone)
 	case rescue.RestoreResult:
 		o.printRestored(v)
 	default:

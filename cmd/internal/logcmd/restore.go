@@ -92,8 +92,8 @@ func (o *options) restore(ctx context.Context, address, dir string, to rescue.Re
 	if to.To, err = filepath.Abs(dir); err != nil {
 		return err
 	}
-	if strings.Contains(to.To, ",") || strings.Contains(dir, "://") {
-		return fmt.Errorf("%s cannot be a log directory: specify a local path without a comma", dir)
+	if err := checkLogDirName(dir); err != nil {
+		return err
 	}
 	if err := cmp.Or(o.findRestored(ctx, address, &to), o.readRestoredServer(&to)); err != nil {
 		return err
@@ -110,6 +110,15 @@ func (o *options) restore(ctx context.Context, address, dir string, to rescue.Re
 	if done && !o.json {
 		fmt.Fprintf(o.env.Stdout, "Check the listeners in the settings, and start the node:\n  tidemark serve --config %s\n",
 			shell.Quote(filepath.Join(to.To, rescue.ServerFile)))
+	}
+	return err
+}
+
+// checkLogDirName rejects a path that cannot be listed in log.dirs.
+func checkLogDirName(dir string) error {
+	absolute, err := filepath.Abs(dir)
+	if strings.Contains(absolute, ",") || strings.Contains(dir, "://") {
+		return fmt.Errorf("%s cannot be a log directory: specify a local path without a comma", dir)
 	}
 	return err
 }

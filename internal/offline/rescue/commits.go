@@ -1,8 +1,11 @@
 package rescue
 
 import (
+	"slices"
+
 	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
+	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 )
 
@@ -48,7 +51,12 @@ func (c offsetCommit) topicID() kafka.UUID {
 func (p *planRunner) eachCommit(f *partitionDir, visit func(offsetCommit),
 ) (pending map[int64][]offsetCommit, err error) {
 	pending = map[int64][]offsetCommit{}
-	return pending, p.eachRecord(f, func(h record.Header, r *record.Record) {
+	return pending, p.eachRecord(f, replayCommits(pending, visit))
+}
+
+// replayCommits returns the function that processes each record for [planRunner.eachCommit].
+func replayCommits(pending map[int64][]offsetCommit, visit func(offsetCommit)) func(record.Header, *record.Record) {
+	return func(h record.Header, r *record.Record) {
 		switch c, ok := decodeCommit(h, r); {
 		case h.IsControl():
 			if kind, err := record.ParseControlKey(r.Key); err == nil && kind == record.ControlCommit {
@@ -63,7 +71,7 @@ func (p *planRunner) eachCommit(f *partitionDir, visit func(offsetCommit),
 		default:
 			visit(c)
 		}
-	})
+	}
 }
 
 // latestCommits holds the last record of each key.
@@ -74,4 +82,27 @@ func (l latestCommits) put(c offsetCommit) {
 	if c.position >= l[c.key].position {
 		l[c.key] = c
 	}
+}
+
+// commitsPerBatch is large enough to need few flushes, and small enough for a batch to fit in a coordinator's load
+// buffer.
+const commitsPerBatch = 100
+
+func (p *planRunner) appendCommits(log *commitlog.Log, commits []offsetCommit) error {
+	for some := range slices.Chunk(commits, commitsPerBatch) {
+		b := record.NewBuilder(nextBatch(log))
+		for _, c := range some {
+			var value []byte
+			if c.offset != nil {
+				value = c.offset.AppendTo(nil)
+			}
+			if err := b.Append(p.Clock().UnixMilli(), c.key.AppendTo(nil), value, nil); err != nil {
+				return err
+			}
+		}
+		if _, err := log.AppendAsFollower(b.Bytes()); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -15,7 +15,7 @@ import (
 	"tidemark/internal/storage/checkpoint"
 )
 
-// ConfigChange describes a config that Convert does not carry over as it is.
+// ConfigChange describes a config that a tool does not carry over as it is.
 type ConfigChange struct {
 	Type  string `json:"type"`  // "configChange"
 	Owner string `json:"owner"` // "server.properties", "all brokers", "broker ID" or "topic NAME"
@@ -23,8 +23,8 @@ type ConfigChange struct {
 	What  string `json:"what"`
 }
 
-func (c *conversion) noteFor(owner string) oldconfig.ChangeFunc {
-	return func(key, what string) { c.Report(ConfigChange{"configChange", owner, key, what}) }
+func (p *planRunner) noteFor(owner string) oldconfig.ChangeFunc {
+	return func(key, what string) { p.Report(ConfigChange{"configChange", owner, key, what}) }
 }
 
 func (c *conversion) partitionCount(topic string) int {

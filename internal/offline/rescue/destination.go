@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -47,21 +48,28 @@ func (c *destination) prepare() error {
 	}
 	c.target = map[*logDir]*logDir{}
 	for i, d := range c.sources {
-		if c.isInside(c.disk, d.path) || c.isInside(d.path, c.root) {
+		if c.overlaps(d.path) {
 			return fmt.Errorf("%s and the log directory %s overlap: choose another location for the copy", c.root, d.path)
 		}
-		to := &logDir{path: c.root, checkpoints: map[string]checkpoint.Offsets{}}
+		to := newLogDir(c.root)
 		if len(c.sources) > 1 {
 			to.path = filepath.Join(c.root, strconv.Itoa(i+1))
-		}
-		for _, name := range checkpointFiles {
-			to.checkpoints[name] = checkpoint.Offsets{}
 		}
 		c.target[d] = to
 	}
 	entries, err := c.FS.ReadDir(c.root)
 	if rawlog.IgnoreAbsent(err) != nil {
 		return err
+	}
+	if i := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return e.Name() == "lost+found" && e.IsDir() }); i >= 0 {
+		// Only root can list it. For other users, the removal fails unless it is empty.
+		dir := filepath.Join(c.root, entries[i].Name())
+		if files, _ := c.FS.ReadDir(dir); len(files) > 0 {
+			return fmt.Errorf("%s is not empty: move it elsewhere, because brokers do not start with it", dir)
+		}
+		entries = slices.Delete(entries, i, i+1)
+		c.add(step{file: dir, what: "remove the empty directory, because brokers do not start with it",
+			do: func() error { return c.FS.Remove(dir) }})
 	}
 	what := "create the directory"
 	if c.isUnfinished() {
@@ -71,6 +79,18 @@ func (c *destination) prepare() error {
 	}
 	c.add(step{file: c.root, what: what, do: func() error { return c.begin(entries) }})
 	return nil
+}
+
+func newLogDir(path string) *logDir {
+	d := &logDir{path: path, checkpoints: map[string]checkpoint.Offsets{}}
+	for _, name := range checkpointFiles {
+		d.checkpoints[name] = checkpoint.Offsets{}
+	}
+	return d
+}
+
+func (c *destination) overlaps(dir string) bool {
+	return c.isInside(c.disk, dir) || c.isInside(dir, c.root)
 }
 
 // isUnfinished reports whether an interrupted run has left a copy that no broker can have used since.

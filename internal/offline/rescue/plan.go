@@ -1,5 +1,6 @@
 // Package rescue recovers data from the log directories of a stopped node: [Undelete], [Adopt], [AsOf] and [Cut].
-// [Convert] turns a ZooKeeper-mode broker into a KRaft node, and [Restore] creates a node from tiered storage.
+// [Convert] turns a ZooKeeper-mode broker into a KRaft node. [Restore] creates a node from tiered storage, and
+// [FromBackup] from a restore point.
 //
 // Each tool first reads the directories and makes a plan, which is a list of steps. A dry run only reports them. The
 // steps are ordered so that an interruption at any point loses no record, and so that repeating the call finishes the

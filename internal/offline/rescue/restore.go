@@ -18,7 +18,6 @@ import (
 	"tidemark/internal/offline/oldconfig"
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/offline/verifybucket"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/catalog"
@@ -115,10 +114,7 @@ func (r *restoration) planTarget() (err error) {
 		return fmt.Errorf("%s and the remote storage directory %s overlap: choose another location for the node", r.out.root,
 			root)
 	}
-	r.home = &logDir{path: r.out.root, checkpoints: map[string]checkpoint.Offsets{}}
-	for _, name := range checkpointFiles {
-		r.home.checkpoints[name] = checkpoint.Offsets{}
-	}
+	r.home = newLogDir(r.out.root)
 	r.result.LogDir, r.result.ConfigFile = r.home.path, filepath.Join(r.home.path, ServerFile)
 	return nil
 }

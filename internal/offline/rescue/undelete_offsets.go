@@ -9,7 +9,6 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/record"
 )
 
 // planOffsets restores the committed offsets that the coordinator removed together with the topics.
@@ -121,27 +120,4 @@ func (t *deletedTopic) owns(c offsetCommit) bool {
 		return id == t.id
 	}
 	return t.deletedMs >= 0 && t.createdMs <= c.timeMs && c.timeMs < t.reusedMs
-}
-
-// commitsPerBatch is large enough to need few flushes, and small enough for a batch to fit in a coordinator's load
-// buffer.
-const commitsPerBatch = 100
-
-func (u *undeletion) appendCommits(log *commitlog.Log, commits []offsetCommit) error {
-	for some := range slices.Chunk(commits, commitsPerBatch) {
-		b := record.NewBuilder(nextBatch(log))
-		for _, c := range some {
-			var value []byte
-			if c.offset != nil {
-				value = c.offset.AppendTo(nil)
-			}
-			if err := b.Append(u.Clock().UnixMilli(), c.key.AppendTo(nil), value, nil); err != nil {
-				return err
-			}
-		}
-		if _, err := log.AppendAsFollower(b.Bytes()); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -154,6 +154,9 @@ func (s *Settings) SeveralDirs() (several, known bool) {
 	return strings.Contains(dirs, ",") || s.properties["metadata.log.dir"] != "", dirs != ""
 }
 
+// Node returns the broker's static configuration.
+func (s *Settings) Node() *config.Node { return s.node }
+
 // TieredStorage returns the broker's tiered storage settings.
 func (s *Settings) TieredStorage() config.TieredStorage { return s.node.TieredStorage() }
 

@@ -1,0 +1,242 @@
+package rescue
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"sort"
+	"time"
+
+	"tidemark/internal/config"
+	"tidemark/internal/human"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/offline/backup"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/record"
+)
+
+// BackupOptions describe the node that [FromBackup] creates. Only From, To and NodeID differ within a cluster.
+type BackupOptions struct {
+	From backup.Dir
+	To   string
+	// Point is the number of the restore point. If it is 0, the last point is used, or the last one up to TimeMs.
+	Point  int
+	TimeMs *int64
+	// Select returns the topics to restore. If it is nil, all are restored.
+	Select  func(topics []string) ([]string, error)
+	Configs map[string]string // set for every topic but the internal ones
+
+	NodeID      int32
+	Brokers     map[int32]string // the rack of each broker, or ""
+	Controllers []int32
+	Voters      []record.VoterInfo // of a dynamic quorum: sorted, and without directory ids
+}
+
+// RestoredNode describes the result of [FromBackup].
+type RestoredNode struct {
+	Type       string `json:"type"` // "restoredNode"
+	Point      int    `json:"point"`
+	TimeMs     int64  `json:"timeMs"`
+	ClusterID  string `json:"clusterId"`
+	NodeID     int32  `json:"nodeId"`
+	Topics     int    `json:"topics"`     // in the cluster
+	Partitions int    `json:"partitions"` // on this node
+	SizeBytes  int64  `json:"sizeBytes"`  // on this node
+}
+
+// backupRestore is one run of FromBackup.
+type backupRestore struct {
+	*planRunner
+	BackupOptions
+	nowMs   int64 // Clock returns the time of the point
+	numbers []int // of all points
+	point   *backup.Point
+	topics  []*backupTopic
+	byName  map[string]*backupTopic
+	home    *logDir
+	records []metadata.Record
+
+	// defaults has only the cluster-wide configs of the point, and determines what is written. server also has the
+	// node's own properties, and is used only for warnings.
+	defaults, server *config.Node
+}
+
+// backupTopic is a topic of the new cluster.
+type backupTopic struct {
+	*backup.Topic
+	id      kafka.UUID
+	configs map[string]string
+	logs    []*backupLog // the replicas on this node
+}
+
+// FromBackup creates one node of a new cluster from a restore point. What it writes depends only on the point and on b,
+// so all nodes get the same metadata log and identical replicas. It verifies the node's partitions before it writes.
+func FromBackup(ctx context.Context, o Options, b BackupOptions) (*Summary, error) {
+	lock, err := b.From.Lock()
+	if err != nil {
+		return nil, err
+	}
+	defer lock.Close()
+	r := &backupRestore{BackupOptions: b, nowMs: o.Clock().UnixMilli(), byName: map[string]*backupTopic{}}
+	o.Clock = func() time.Time { return time.UnixMilli(r.point.TimeMs) }
+	return run(ctx, o, func(p *planRunner) error {
+		r.planRunner = p
+		for _, stage := range []func() error{r.choosePoint, r.checkDestination, r.selectTopics, r.buildMetadata,
+			r.examineLogs, r.planWrites} {
+			if err := stage(); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// choosePoint skips an unreadable point only if an earlier one shows that it is too late.
+func (r *backupRestore) choosePoint() (err error) {
+	if r.numbers, err = r.From.Points(); err != nil || len(r.numbers) == 0 {
+		return cmp.Or(err, fmt.Errorf("%s has no restore point", r.From.Path))
+	}
+	if r.Point != 0 && !slices.Contains(r.numbers, r.Point) {
+		return fmt.Errorf("%s has no restore point %d; tidemark backup list shows its points", r.From.Path, r.Point)
+	}
+	var unreadable, tooLate error
+	for _, n := range slices.Backward(r.numbers) {
+		if n > cmp.Or(r.Point, math.MaxInt) {
+			continue
+		}
+		switch r.point, err = r.From.Read(n); {
+		case err != nil:
+			unreadable = cmp.Or(unreadable, err)
+		case r.TimeMs != nil && r.point.TimeMs > *r.TimeMs:
+			unreadable, tooLate = nil, fmt.Errorf("the oldest restore point is from %s, which is later than --time",
+				human.FormatTime(r.point.TimeMs, r.Zone))
+		case unreadable != nil:
+			return fmt.Errorf("%w; to try an earlier restore point, pass --point %d", unreadable, n)
+		default:
+			return nil
+		}
+	}
+	return cmp.Or(unreadable, tooLate)
+}
+
+// damaged adds advice to the error from reading a partition. Points share their files, so it searches for an earlier
+// one that the damage does not affect.
+func (r *backupRestore) damaged(tp kafka.TopicPartition, cause error) error {
+	first := sort.Search(slices.Index(r.numbers, r.point.Number), func(i int) bool {
+		p, err := r.From.Read(r.numbers[i])
+		if err != nil {
+			return true
+		}
+		logs, err := r.From.Logs(p)
+		return err != nil || slices.ContainsFunc(logs, func(l backup.Log) bool {
+			return l.Name == tp && l.Read(func([]byte) error { return r.ctx.Err() }) != nil
+		})
+	})
+	advice := "tidemark backup verify shows which points are intact"
+	if first > 0 {
+		advice = fmt.Sprintf("to try an earlier restore point, pass --point %d", r.numbers[first-1])
+	}
+	return cmp.Or(r.ctx.Err(), fmt.Errorf("cannot read %v of restore point %d: %w; %s, and --exclude-topic %s restores "+
+		"the other topics", tp, r.point.Number, cause, advice, tp.Topic))
+}
+
+// checkDestination fails before the backup is read. That can take hours, so planWrites examines the directory again.
+func (r *backupRestore) checkDestination() error {
+	out, err := r.planDestination("backup", nil, r.To)
+	if r.steps = nil; out.overlaps(r.From.Path) {
+		return fmt.Errorf("%s and the backup %s overlap: restore to another directory", r.To, r.From.Path)
+	}
+	r.home = newLogDir(out.root)
+	r.home.meta = checkpoint.MetaProperties{NodeID: r.NodeID, DirectoryID: r.deriveID(r.NodeID)}
+	return err
+}
+
+func (r *backupRestore) selectTopics() (err error) {
+	var names []string
+	for _, t := range r.point.Topics {
+		names = append(names, t.Name)
+	}
+	if r.Select != nil {
+		names, err = r.Select(names)
+	}
+	slices.Sort(names)
+	for _, t := range r.point.Topics {
+		if _, selected := slices.BinarySearch(names, t.Name); selected {
+			r.byName[t.Name] = &backupTopic{Topic: t, id: cmp.Or(t.ID, r.deriveID("topic", t.Name))}
+			r.topics = append(r.topics, r.byName[t.Name])
+		}
+	}
+	return err
+}
+
+// examineLogs reads the node's partitions, and reports what the result will lack.
+func (r *backupRestore) examineLogs() error {
+	node := RestoredNode{Type: "restoredNode", Point: r.point.Number, TimeMs: r.point.TimeMs,
+		ClusterID: r.home.meta.ClusterID, NodeID: r.NodeID, Topics: len(r.topics)}
+	for _, t := range r.topics {
+		node.Partitions, node.SizeBytes = node.Partitions+len(t.logs), node.SizeBytes+t.sizeBytes()
+	}
+	r.Report(node)
+	for _, o := range r.point.Omitted {
+		if o.Accepted {
+			r.warn("omitted", "%s", o.What)
+		} else {
+			r.warnIncomplete("omitted", "%s", o.What)
+		}
+	}
+	add, end := r.Progress("verify", node.SizeBytes)
+	defer end()
+	r.advance = add
+	for _, t := range r.topics {
+		examine := r.checkRetention
+		switch t.Name {
+		case kafka.OffsetsTopic:
+			examine = r.correctCommits
+		case kafka.ShareStateTopic:
+			examine = r.correctShareState
+		}
+		if err := examine(t); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *backupTopic) sizeBytes() (size int64) {
+	for _, l := range t.logs {
+		size += l.Bytes
+	}
+	return size
+}
+
+func (r *backupRestore) planWrites() error {
+	out, err := r.planDestination("backup", nil, r.To)
+	for _, t := range r.topics {
+		count, size := int64(len(t.logs)), t.sizeBytes()
+		if count == 0 {
+			continue
+		}
+		r.add(step{file: r.home.file(t.Name + "-*"), disk: out.disk, writeBytes: size + count*emptyPartitionBytes,
+			readBytes: size, what: fmt.Sprintf("restore %s with %s", numFmt.Count(count, "partition"), human.FormatBytes(size)),
+			do: func() (err error) {
+				for i := 0; i < len(t.logs) && err == nil; i++ {
+					err = cmp.Or(r.writeLog(t, t.logs[i]), r.ctx.Err())
+				}
+				return err
+			}})
+	}
+	r.add(step{file: r.home.metadataDir().path, what: "write the metadata", do: r.writeMetadata})
+	r.add(step{file: r.home.path, what: "format it as " + ownerText(r.home.meta), do: func() error {
+		if err := r.writeCheckpoints(r.home); err != nil {
+			return err
+		}
+		if err := r.format(r.home); err != nil {
+			return err
+		}
+		return out.complete(nil)
+	}})
+	return err
+}

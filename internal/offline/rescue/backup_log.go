@@ -1,0 +1,162 @@
+package rescue
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"tidemark/internal/coordinators/share/sharestate"
+	"tidemark/internal/human"
+	"tidemark/internal/offline/backup"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/producerstate"
+	"tidemark/record"
+)
+
+// backupLog is a replica on the new node.
+type backupLog struct {
+	backup.Log
+	// These records are appended to an internal topic, so that no group is ahead of the data.
+	commits []offsetCommit
+	shares  []*sharestate.Record
+}
+
+// restoredEpochGap puts the new leader epochs above those that the old cluster reached after the point, so that a
+// consumer that has read further detects the truncation.
+const restoredEpochGap = 100_000
+
+// newEpoch returns the leader epoch of the batches that the restore appends.
+func (l *backupLog) newEpoch() int32 { return l.LeaderEpoch + restoredEpochGap }
+
+func (r *backupRestore) eachBatch(l *backupLog, visit func(record.Header, []byte) error) error {
+	err := l.Read(func(batches []byte) error {
+		r.advance(int64(len(batches)))
+		for len(batches) > 0 {
+			h, batch, rest, err := record.NextEntry(batches)
+			if err == nil {
+				err = visit(h, batch)
+			}
+			if batches = rest; err != nil {
+				return err
+			}
+		}
+		return r.ctx.Err()
+	})
+	if err != nil {
+		return r.damaged(l.Name, err)
+	}
+	return nil
+}
+
+// freshPointAge is the age up to which the expiry of a point's oldest records counts as normal operation.
+const freshPointAge = time.Hour
+
+// checkRetention reports the records that the new broker may delete at once. Most topics have some, because retention
+// deletes only whole segments. So the result is incomplete only if all records of a partition have expired, or some
+// that the source would have kept while the point was fresh.
+func (r *backupRestore) checkRetention(t *backupTopic) error {
+	old, _ := r.defaults.Topic(r.defaults.ValidOverrides(t.Configs)) // the remaining values are valid
+	cfg, err := r.server.Topic(t.configs)
+	if err != nil {
+		return fmt.Errorf("topic %s: %w", t.Name, err)
+	}
+	var expired, total int64
+	warn := r.warn
+	for _, l := range t.logs {
+		now := retentionCount{config: &cfg, nowMs: r.nowMs}
+		source := retentionCount{config: &old, nowMs: r.point.TimeMs + freshPointAge.Milliseconds()}
+		err := r.eachBatch(l, func(h record.Header, batch []byte) error {
+			now.add(h, int64(len(batch)))
+			source.add(h, int64(len(batch)))
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		n := now.expiredBytes()
+		if expired, total = expired+n, total+now.total; n > source.expiredBytes() || n > 0 && n == now.total {
+			warn = r.warnIncomplete
+		}
+	}
+	if expired > 0 {
+		warn("expired", "topic %s: %s of %s are past its retention, so the broker may delete them as soon as it starts; "+
+			"to keep them, restore with --set retention.ms=-1 --set retention.bytes=-1", t.Name,
+			human.FormatBytes(expired), human.FormatBytes(total))
+	}
+	return nil
+}
+
+// retentionCount counts the bytes at the start of a log that are past its retention, regardless of its segments.
+type retentionCount struct {
+	config               *commitlog.Config
+	nowMs, tooOld, total int64
+}
+
+// add ignores the timestamps of markers, which may be much later than those of their records.
+func (c *retentionCount) add(h record.Header, size int64) {
+	if h.IsControl() && c.total == 0 {
+		return
+	}
+	expired := c.config.RetentionMs >= 0 && h.MaxTimestamp >= 0 && c.nowMs-h.MaxTimestamp > c.config.RetentionMs
+	if c.tooOld == c.total && (expired || h.IsControl()) {
+		c.tooOld += size
+	}
+	c.total += size
+}
+
+func (c *retentionCount) expiredBytes() int64 {
+	switch {
+	case !c.config.CleanupPolicy.Delete():
+		return 0
+	case c.config.RetentionBytes < 0:
+		return c.tooOld
+	}
+	return max(c.tooOld, c.total-c.config.RetentionBytes)
+}
+
+// writeLog appends the batches of the point to a new log, which builds the indexes and the producer state.
+func (r *backupRestore) writeLog(t *backupTopic, l *backupLog) (err error) {
+	to := r.home.liveDir(t.Name, l.Name.Partition, t.id)
+	o := r.logOptions(to, nil, 0)
+	if o.Config, err = r.defaults.Topic(t.configs); err != nil {
+		return err
+	}
+	o.Config.Preallocate, o.Config.FlushMessages = false, math.MaxInt64 // an interrupted restore starts again
+	if err := r.FS.MkdirAll(to.path, 0o755); err != nil {
+		return err
+	}
+	return withLog(o, func(log *commitlog.Log) error {
+		if l.Start > 0 {
+			if err := log.TruncateFully(l.Start); err != nil {
+				return err
+			}
+		}
+		err := l.Read(func(batches []byte) error {
+			r.advance(int64(len(batches)))
+			return cmp.Or(r.ctx.Err(), log.Replicate(batches, math.MaxInt32, l.Start))
+		})
+		if err != nil {
+			return err
+		}
+		err = cmp.Or(log.SkipTo(l.PlainEnd), log.AssignEpoch(l.newEpoch()), r.endOpenTransactions(log, l.Commit),
+			r.appendCommits(log, l.commits), r.appendShareState(log, l.shares))
+		r.home.setCheckpoints(to.key(), log, l.Start)
+		return err
+	})
+}
+
+// endOpenTransactions writes markers with the next producer epoch. Transaction version 2 requires that, and in version
+// 1 it fences the producer.
+func (r *backupRestore) endOpenTransactions(log *commitlog.Log, committed []int64) (err error) {
+	producers := log.ActiveProducers()
+	slices.SortFunc(producers, func(a, b producerstate.Entry) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
+	for _, e := range producers {
+		if e.CurrentTxnFirstOffset >= 0 && err == nil {
+			err = r.appendMarker(log, e.ProducerID, min(e.ProducerEpoch, math.MaxInt16-1)+1,
+				record.EndTxn{Commit: slices.Contains(committed, e.ProducerID), CoordinatorEpoch: max(e.CoordinatorEpoch, 0)})
+		}
+	}
+	return err
+}
