@@ -30,7 +30,9 @@ func BackupCommand(env *cli.Env) *cobra.Command {
 		Use: "backup COMMAND BACKUP", Short: "Back up a running Tidemark or Kafka cluster, and restore it",
 		Long: backupHelp, Example: backupExample,
 	})
-	for _, add := range []func(*options) *cobra.Command{backupRestoreCommand} {
+	for _, add := range []func(*options) *cobra.Command{
+		backupCreateCommand, backupListCommand, backupVerifyCommand, backupRestoreCommand,
+	} {
 		sub := add(o)
 		sub.Args, sub.RunE = o.printingErrors(sub.Args), o.printingErrors(sub.RunE)
 		c.AddCommand(sub)
