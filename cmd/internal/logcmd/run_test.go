@@ -13,11 +13,11 @@ import (
 	"tidemark/cmd/internal/cli"
 )
 
-// run executes a command line that starts with "log" or "why", and returns the exit status.
+// run executes a command line that starts with "log", "why" or "backup", and returns the exit status.
 func run(t *testing.T, env *cli.Env, args []string) int {
 	t.Helper()
 	root := &cobra.Command{Use: "tidemark", SilenceUsage: true, SilenceErrors: true}
-	root.AddCommand(Command(env), WhyCommand(env))
+	root.AddCommand(Command(env), WhyCommand(env), BackupCommand(env))
 	root.SetArgs(args)
 	exit := new(cli.Exit)
 	if err := root.ExecuteContext(t.Context()); err != nil && !errors.As(err, &exit) {
