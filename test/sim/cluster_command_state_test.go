@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/test/harness/cluster"
@@ -22,6 +24,7 @@ func TestClusterCommandFollowsTheCluster(t *testing.T) {
 		"full after the plan": moveToDiskFilledAfterPlan, "erased": operationWithErasedConfigs,
 		"erased repeatedly": operationWithRepeatedlyErasedJournal, "erased after a kill": operationKilledAndErased,
 		"planned by both": operationPlannedByBoth, "config changes": operationChangingFewConfigs, "0.4.0": operationOfRelease,
+		"space freed late": moveAfterDeletionOfCanceledReplica,
 	} {
 		t.Run(name, func(t *testing.T) { run(t, fourBrokers, operate(test)) })
 	}
@@ -55,6 +58,63 @@ func moveToShrinkingDisk(t *testing.T, c *cluster.Cluster, o clusterOperator) {
 	o.wantReplicas(4, 1)
 	r.want(1, "on broker 2 is running out of space", "on broker 3 is running out of space", "not enough disk space")
 	o.wantState("", []string{"orders"})
+}
+
+func moveAfterDeletionOfCanceledReplica(_ *testing.T, c *cluster.Cluster, o clusterOperator) {
+	o.fill("orders", nil, []int32{1, 2, 3})
+	c.BlockReplication(c.Broker(4), c.Brokers...)
+	r := o.start("set-replication-factor 4 --topic orders --apply")
+	r.await("progress:")
+	time.Sleep(time.Second)
+	o.setFree(50_000, 4)
+	r.await("canceled the move")
+	c.Heal()
+	time.Sleep(time.Minute)
+	o.setFree(5e6, 4)
+	r.want(0, "delete the canceled replicas", "reassigned 1 partition")
+}
+
+// contactWatcher records the broker through which a command reaches the controller.
+type contactWatcher struct{ id atomic.Int32 }
+
+func (w *contactWatcher) OnBrokerWrite(b kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	if key == kmsg.ListPartitionReassignments.Int16() {
+		w.id.Store(b.NodeID)
+	}
+}
+
+func TestClusterCommandChecksDisksWhileContactHangs(t *testing.T) {
+	options := cluster.Options{Controllers: 1, Brokers: slices.Repeat([]cluster.Program{cluster.Go}, 4),
+		Settings: map[string]string{"replica.fetch.max.bytes": "20000", "broker.session.timeout.ms": "120000"}}
+	run(t, options, operate(func(t *testing.T, c *cluster.Cluster, o clusterOperator) {
+		o.fill("orders", nil, []int32{c.Brokers[0].ID, c.Brokers[1].ID})
+		contact := new(contactWatcher)
+		r := o.launch(new(clusterRun), "set-replication-factor 4 --topic orders --apply --throttle 1", contact)
+		r.await("progress:")
+		time.Sleep(5 * time.Second)
+		hung := c.Broker(contact.id.Load())
+		hung.Pause(t)
+		o.setFree(50_000, c.Brokers[2].ID, c.Brokers[3].ID)
+		time.Sleep(12 * time.Second)
+		must.Succeed(t, cluster.ContainsAll(r.String(), "canceled the move of orders-0"))
+		hung.Resume(t)
+		r.want(1, "not enough disk space")
+		o.wantState("", []string{"orders"})
+	}))
+}
+
+func TestClusterCommandChecksPermissionsOfLaterPlan(t *testing.T) {
+	options := fourBrokers
+	options.Secured = true
+	run(t, options, operate(func(t *testing.T, c *cluster.Cluster, o clusterOperator) {
+		allow := func(args string) { o.tool("kafka-acls", "--add --allow-principal User:"+cluster.AppUser+" "+args) }
+		c.CreateTopic(t, "orders", nil, []int32{4, 1})
+		allow("--cluster --topic orders --operation All")
+		allow("--topic late --operation Describe --operation DescribeConfigs")
+		o.startAround(removeFourth+" --apply", func() { c.CreateTopic(t, "late", nil, []int32{4, 1}) }).
+			want(1, "topic late: permission denied")
+		o.wantState("", []string{"orders", "late"})
+	}))
 }
 
 func moveWithFalseAlarms(t *testing.T, c *cluster.Cluster, o clusterOperator) {

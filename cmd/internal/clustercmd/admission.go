@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"tidemark/internal/human"
 )
@@ -30,9 +31,20 @@ func (e *execution) protectDisks(ctx context.Context, s *snapshot) error {
 		return nil
 	}
 	canceled, refused, err := e.cancelMoves(ctx, moves)
+	for _, m := range moves { // a request that has failed may still have taken effect
+		for _, id := range adding(m) {
+			if at := time.Now().Add(findBroker(s.brokers, id).deleteDelay() + propagationTimeout); at.After(e.freedAt) {
+				e.freedAt = at
+			}
+		}
+	}
 	for _, id := range idsOf(canceled) {
 		e.out.warn(fmt.Sprintf("canceled the move of %s, because %s", id.String(), shortages[id]))
-		e.countShortage(id)
+		if shortages[id].certain {
+			e.countShortage(id)
+		} else {
+			e.stepwise[id] = true
+		}
 	}
 	for id, reason := range refused {
 		e.out.notice(id, "%v, although %s", reason, shortages[id])
@@ -66,7 +78,7 @@ func (e *execution) nextBatch(s *snapshot, candidates []move) (batch []move, _ m
 	if slices.ContainsFunc(e.active, func(a *activeMove) bool { return a.accepted && !s.running.includes(a.move) }) {
 		return nil, nil // someone may have canceled it
 	}
-	var dropped, tooLarge []partitionID
+	var dropped, waiting, tooLarge []partitionID
 	destinations := map[destination][]partitionID{}
 	cordoned := func(id int32) bool { return findBroker(s.brokers, id).Cordoned }
 	for _, m := range candidates {
@@ -74,9 +86,20 @@ func (e *execution) nextBatch(s *snapshot, candidates []move) (batch []move, _ m
 		case !s.settledOn(id, m.From) || slices.ContainsFunc(adding(m), cordoned):
 			dropped = append(dropped, id)
 		case len(e.active)+len(batch) < e.maxMoves && len(s.unmeasured(m)) == 0:
-			required, fits := s.admit(m, e.reserve())
-			if !fits {
+			if !s.fitsSeparately(m, e.reserve()) {
 				tooLarge = append(tooLarge, id)
+				continue
+			}
+			if e.stepwise[id] {
+				m = e.splitMove(s.view, m)
+			}
+			required, fits := s.admit(m, e.reserve())
+			if !fits && len(e.active)+len(batch) == 0 {
+				m = e.splitMove(s.view, m)
+				required, fits = s.admit(m, e.reserve())
+			}
+			if !fits {
+				waiting = append(waiting, id)
 				continue
 			}
 			batch = append(batch, m)
@@ -85,7 +108,12 @@ func (e *execution) nextBatch(s *snapshot, candidates []move) (batch []move, _ m
 			}
 		}
 	}
-	stuck := len(e.active)+len(batch) == 0 && tooLarge != nil
+	idle := len(e.active)+len(batch) == 0
+	if idle && waiting != nil {
+		e.out.notice("volume", "waiting for moves that someone else started, because they may need the same disk space "+
+			"as %s", human.List(sortedNames(waiting)))
+	}
+	stuck := idle && tooLarge != nil
 	if stuck {
 		e.out.notice("space", "waiting for disk space for %s", human.List(sortedNames(tooLarge)))
 	}
@@ -98,6 +126,19 @@ func (e *execution) nextBatch(s *snapshot, candidates []move) (batch []move, _ m
 	e.dequeue(dropped)
 	e.outdated = e.outdated || dropped != nil
 	return batch, destinations
+}
+
+// splitMove reduces a queued move to one new replica, and leaves the others to the next plan. The free space then shows
+// whether their brokers share a volume.
+func (e *execution) splitMove(v *view, m move) move {
+	if len(adding(m)) < 2 {
+		return m
+	}
+	step := v.firstStep(m)
+	e.queue[slices.IndexFunc(e.queue, func(queued move) bool { return idOf(queued) == idOf(m) })] = step
+	e.progress.bytes -= m.Bytes - step.Bytes
+	e.outdated = true
+	return step
 }
 
 func (e *execution) dequeue(ids []partitionID) {

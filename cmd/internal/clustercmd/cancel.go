@@ -137,12 +137,17 @@ func (r *runner) restoreOrder(ctx context.Context, moves []move) error {
 	return err
 }
 
+// cancelable reports whether one of a move's original replicas is in sync.
+func (v *view) cancelable(m move) bool {
+	return len(lists.Without(v.partitions[idOf(m)].ISR, adding(m))) > 0
+}
+
 // cancellations returns the moves that can be canceled without losing records, and an error for each of the others.
 // The controller would cancel those too if the topic allows unclean leader election.
 func cancellations(v *view, moves []move) (targets map[partitionID][]int32, unsafe map[partitionID]error) {
 	targets, unsafe = map[partitionID][]int32{}, map[partitionID]error{}
 	for _, m := range filter(moves, v.running.includes) {
-		if id := idOf(m); len(lists.Without(v.partitions[id].ISR, adding(m))) > 0 {
+		if id := idOf(m); v.cancelable(m) {
 			targets[id] = nil
 		} else {
 			unsafe[id] = fmt.Errorf("cannot cancel the move of %s until one of its original replicas %v is in sync again",

@@ -29,6 +29,23 @@ type client struct {
 	connected bool
 	// onRetry, if set, is told about failed attempts, which then continue without a time limit.
 	onRetry func(error)
+	// moving reports whether moves are running whose disks have to be checked, so that no request may take long.
+	moving func() bool
+	tries  int // of the current step
+	// alternatives are the other live brokers, in the order in which they replace the contact while moves are running.
+	alternatives []int32
+}
+
+func newClient(admin *cli.Admin) *client {
+	return &client{admin: admin, moving: func() bool { return false }}
+}
+
+// requestTimeout grows with each attempt of a step, so that the command also works on a cluster that is merely slow.
+func (c *client) requestTimeout() time.Duration {
+	if c.moving() {
+		return min(time.Duration(c.tries)*pollTimeout, c.admin.AttemptTimeout())
+	}
+	return c.admin.AttemptTimeout()
 }
 
 // temporaryError marks an error after which a step is repeated.
@@ -57,16 +74,16 @@ func awaitMetadata(ctx context.Context, broker int32, timeout time.Duration, sho
 // retry repeats a step after temporary errors.
 func (c *client) retry(ctx context.Context, step func(context.Context) error) error {
 	deadline := time.Now().Add(c.admin.Timeout())
-	for tries := 1; ; tries++ {
+	for c.tries = 1; ; c.tries++ {
 		err := c.connect(ctx)
 		if err == nil {
 			err = step(ctx)
 		}
 		if !isTemporary(err) || c.onRetry == nil && time.Now().After(deadline) ||
-			!await.Sleep(ctx, cli.Backoff(tries)) {
+			!await.Sleep(ctx, cli.Backoff(c.tries)) {
 			return err
 		}
-		if c.connected = false; c.onRetry != nil && tries > 1 {
+		if c.connected = false; c.onRetry != nil && c.tries > 1 {
 			c.onRetry(err)
 		}
 	}
@@ -75,6 +92,10 @@ func (c *client) retry(ctx context.Context, step func(context.Context) error) er
 // connect chooses the contact. With KRaft, the controller in a Metadata response is an arbitrary live broker.
 func (c *client) connect(ctx context.Context) error {
 	if c.connected {
+		return nil
+	}
+	if c.moving() && len(c.alternatives) > 0 { // the request below could go to the broker that has failed, or return it
+		c.contact, c.alternatives, c.connected = c.alternatives[0], c.alternatives[1:], true
 		return nil
 	}
 	response, err := cli.Send[*kmsg.MetadataResponse](ctx, c.admin, "metadata", metadataRequest(nil))
@@ -91,7 +112,7 @@ func (c *client) connect(ctx context.Context) error {
 }
 
 func send[R kmsg.Response](ctx context.Context, c *client, broker int32, request kmsg.Request) (none R, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, c.admin.AttemptTimeout())
+	ctx, cancel := context.WithTimeout(ctx, c.requestTimeout())
 	defer cancel()
 	response, err := c.admin.Client().Broker(int(broker)).Request(ctx, request)
 	switch {

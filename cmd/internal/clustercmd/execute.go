@@ -25,7 +25,9 @@ type activeMove struct {
 	move
 	topicID [16]byte
 	// accepted is set if the controller has started the move, and this run has not tried to cancel it.
-	accepted     bool
+	accepted bool
+	// synced is set if the contact has been brought up to date since the move ended.
+	synced       bool
 	ended, short stopwatch
 }
 
@@ -82,6 +84,7 @@ func (e *execution) done() bool { return len(e.active)+len(e.marked) == 0 }
 
 func (e *execution) run(ctx context.Context) error {
 	defer e.out.endProgress()
+	e.moving = func() bool { return len(e.active) > 0 }
 	// Writing the journal also brings the contact up to date, so that the first poll notices an outdated plan.
 	err := e.retry(ctx, func(ctx context.Context) error { return e.record(ctx, nil, nextMoves(e.queue)) })
 	if err != nil {
@@ -134,12 +137,21 @@ func (e *execution) read(ctx context.Context) (s *snapshot, candidates []move, e
 	if err != nil {
 		return nil, nil, err
 	}
+	i, _ := slices.BinarySearch(v.live, e.contact)
+	e.alternatives = lists.Without(slices.Concat(v.live[i:], v.live[:i]), []int32{e.contact})
 	candidates = nextMoves(filter(e.queue, func(m move) bool { return len(missingBrokers(v, m)) == 0 }))
 	s = &snapshot{earlierSizes: e.sizes}
 	if s.view, err = e.observe(ctx, metadataRequest(topicsOf(append(e.activeMoves(), candidates...)))); err != nil {
 		return nil, nil, err
 	}
-	if len(e.active) > 0 {
+	// What other people's moves have left to copy depends on their ISRs. The user may lack permission to see those.
+	if others := lists.Without(topicsOf(slices.Collect(maps.Values(s.running))), s.topics); len(others) > 0 {
+		if v, err = e.metadata(ctx, metadataRequest(others)); err != nil {
+			return nil, nil, err
+		}
+		maps.Copy(s.partitions, v.partitions)
+	}
+	if e.moving() {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, pollTimeout)
 		defer cancel()
@@ -169,6 +181,7 @@ func (e *execution) retireEnded(ctx context.Context, v *view) error {
 	if err != nil {
 		return err
 	}
+	var unexplained []*activeMove
 	e.active = slices.DeleteFunc(e.active, func(a *activeMove) bool {
 		id, running := idOf(a.move), v.running.includes(a.move)
 		topicID, exists := v.topicIDs[a.Topic]
@@ -185,6 +198,9 @@ func (e *execution) retireEnded(ctx context.Context, v *view) error {
 			clear(e.shortages)
 		case !certain:
 			return false
+		case a.accepted && !a.synced:
+			unexplained = append(unexplained, a)
+			return false
 		case a.accepted:
 			e.fail(fmt.Errorf("someone else canceled or replaced the reassignment of %s", id.String()))
 		default:
@@ -192,7 +208,13 @@ func (e *execution) retireEnded(ctx context.Context, v *view) error {
 		}
 		return true
 	})
-	return nil
+	if unexplained != nil {
+		err = e.syncContact(ctx)
+	}
+	for _, a := range unexplained {
+		a.synced = err == nil
+	}
+	return err
 }
 
 // configure writes whatever is missing from the journal, cordons and throttles for the active moves and the next batch.

@@ -21,7 +21,7 @@ const journalPrefix = settings.JournalPrefix
 const (
 	commandEntry  = "command"  // the words of the unfinished operation
 	ownerEntry    = "owner"    // the id of the run that may make changes
-	barrierEntry  = "barrier"  // a run's id and a sequence number; only version 0.4.0 writes it
+	barrierEntry  = "barrier"  // a run's id and a sequence number; see syncContact
 	throttleEntry = "throttle" // the value of --throttle
 	moveEntry     = "move"     // topic, partition, original replicas, target replicas
 	rateEntry     = "rate"     // broker, side, the rate that the operation has set

@@ -42,7 +42,7 @@ func (b *broker) setLogDirs(dirs []kmsg.DescribeLogDirsResponseDir) {
 		for _, t := range described.Topics {
 			for _, p := range t.Partitions {
 				logs := b.logs
-				if d.stored += p.Size; p.IsFuture {
+				if p.IsFuture {
 					logs = future
 				}
 				logs[partitionID{Topic: t.Topic, Partition: p.Partition}] = replicaLog{d, p.Size}

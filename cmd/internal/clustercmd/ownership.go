@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"tidemark/internal/base/await"
 	"tidemark/internal/base/lists"
 )
@@ -86,6 +88,22 @@ func (r *runner) change(ctx context.Context, broker int32, edits ...edit) error 
 		r.journal = j
 	}
 	return err
+}
+
+// syncContact waits until the contact has applied all earlier metadata changes. Brokers apply them in order, so it is
+// enough that the contact shows a new entry. A retry uses the same entry, which lets a slow cluster catch up.
+func (r *runner) syncContact(ctx context.Context) error {
+	if r.access < writeConfigs {
+		return nil
+	}
+	r.showsMarks = map[int32]bool{} // setMarks completes a failed attempt, so that its entry is not reused later
+	barrier := newEntry(barrierEntry, r.id, r.barriers)
+	if err := r.change(ctx, clusterDefault, additions(barrier)...); err != nil {
+		return err
+	}
+	r.barriers++
+	r.showsMarks[r.contact] = true
+	return r.alterConfigs(ctx, r.contact, kmsg.ConfigResourceTypeBroker, map[string][]edit{"": removals(barrier)}, false)
 }
 
 // claim makes this run the owner of the operation. It replaces only the owners that it saw when it planned, and yields

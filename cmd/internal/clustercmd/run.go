@@ -30,15 +30,20 @@ type runner struct {
 	access            configAccess
 	denied            error // the reason if access is below writeConfigs
 
-	listsFenced bool                // the cluster also lists brokers that are down, as Kafka does since 4.0
-	shortages   map[partitionID]int // how often each move has lacked space since any move completed
+	barriers   int            // how many syncContact has completed
+	showsMarks map[int32]bool // the brokers known to have applied the last change of the marks; nil stands for all
+
+	listsFenced bool                 // the cluster also lists brokers that are down, as Kafka does since 4.0
+	shortages   map[partitionID]int  // how often each move has lacked space since any move completed
+	stepwise    map[partitionID]bool // moves canceled for a volume that may be shared; see splitMove
 	cordonedAt  time.Time
+	freedAt     time.Time // when the brokers will have deleted the replicas of the canceled moves
 	result      result
 }
 
 func newRunner(o *options, out *output, admin *cli.Admin) *runner {
-	return &runner{options: o, client: &client{admin: admin}, out: out, id: rand.Text()[:10], access: writeConfigs,
-		shortages: map[partitionID]int{}}
+	return &runner{options: o, client: newClient(admin), out: out, id: rand.Text()[:10], access: writeConfigs,
+		shortages: map[partitionID]int{}, stepwise: map[partitionID]bool{}}
 }
 
 func (r *runner) run(ctx context.Context) error {
@@ -175,18 +180,29 @@ func (r *runner) converge(ctx context.Context, e *execution) (last *execution, _
 		if err != nil {
 			return e, err
 		}
-		unmet := r.unmet(s.view)
-		if r.name != rebalance && len(unmet) == 0 {
+		if r.name != rebalance && len(r.unmet(s.view)) == 0 {
 			return e, r.checkVisibility(s)
 		}
+		if wait := time.Until(r.freedAt); wait > 0 {
+			r.out.notice("deletion", "waiting %v for the brokers to delete the canceled replicas", wait.Round(time.Second))
+			if err := r.pause(ctx, wait); err != nil {
+				return e, err
+			}
+			if s, err = r.readSnapshot(ctx); err != nil {
+				return e, err
+			}
+		}
 		p, err := r.makePlan(s)
+		if err == nil {
+			err = r.checkPermissions(ctx, unfinished{}, p.Moves)
+		}
 		if err != nil {
 			return e, err
 		}
 		e = newExecution(r, p, unfinished{})
 		if len(p.Moves) > 0 {
 			r.printAddition(p)
-		} else if err := r.awaitOthers(ctx, unmet); err != nil {
+		} else if err := r.awaitOthers(ctx, r.unmet(s.view)); err != nil {
 			return e, err
 		}
 	}

@@ -3,9 +3,11 @@ package clustercmd
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"time"
 
 	"tidemark/cmd/internal/placement"
+	"tidemark/internal/base/lists"
 )
 
 // The rules in this file decide which moves fit on the disks. They do no I/O.
@@ -17,6 +19,8 @@ const (
 	criticalReserve = 1
 	// unthrottledRate is the assumed speed of moves whose throttle is absent or unknown.
 	unthrottledRate rate = 2 << 30
+	// maxDeleteDelay bounds the wait for a broker to delete a canceled replica.
+	maxDeleteDelay = 5 * time.Minute
 )
 
 // logDir is a log directory that is online.
@@ -24,28 +28,43 @@ type logDir struct {
 	placement.Volume
 	path     string
 	cordoned bool
-	stored   int64 // bytes in the logs that were described
 	incoming int64 // bytes that running moves still have to copy into it
 }
 
-// tolerance covers the writes between a broker's measurements of two directories.
-func (d *logDir) tolerance() int64 { return d.TotalBytes / 100 }
-
-func distance(a, b int64) int64 { return max(a-b, b-a) }
-
-// mayShareVolume compares the sizes, because DescribeLogDirs does not identify volumes.
+// mayShareVolume compares the sizes, because DescribeLogDirs does not identify volumes. A tolerance of 1% covers the
+// writes between the two measurements. Separate disks can match too, so the result may delay a move, but never fail it.
 func (d *logDir) mayShareVolume(other *logDir) bool {
-	return d.TotalBytes == other.TotalBytes && distance(d.UsableBytes, other.UsableBytes) <= d.tolerance()
+	difference := d.UsableBytes - other.UsableBytes
+	return d.TotalBytes == other.TotalBytes && max(difference, -difference) <= d.TotalBytes/100
 }
 
-// sharesVolume excludes separate disks of one size, whose free space would differ as much as their logs do.
-func (d *logDir) sharesVolume(other *logDir) bool {
-	return d == other || d.mayShareVolume(other) && distance(d.stored, other.stored) > 2*d.tolerance()
+// neighbors returns the brokers that may use the volume of a broker's directory, including that broker.
+func (s *snapshot) neighbors(b *broker, d *logDir) []*broker {
+	return filter(s.brokers, func(other *broker) bool {
+		return s.hosts[other.ID] == s.hosts[b.ID] && slices.ContainsFunc(other.dirs, d.mayShareVolume)
+	})
+}
+
+// deleteDelay returns how long a removed replica keeps its space. It assumes Kafka's default if the config is unknown.
+func (b *broker) deleteDelay() time.Duration {
+	ms, err := strconv.ParseInt(cmp.Or(b.configs.value(keepDeletedKey), b.configs.value(deleteDelayKey)), 10, 64)
+	if err != nil {
+		return time.Minute
+	}
+	return time.Duration(min(ms, maxDeleteDelay.Milliseconds())) * time.Millisecond
 }
 
 // candidates returns the directories that accept new replicas.
 func (b *broker) candidates() []*logDir {
 	return filter(b.dirs, func(d *logDir) bool { return !d.cordoned })
+}
+
+// candidatesFor returns the directories in which a partition's new replica can end up.
+func (b *broker) candidatesFor(id partitionID) []*logDir {
+	if existing := b.logs[id].dir; existing != nil {
+		return []*logDir{existing}
+	}
+	return b.candidates()
 }
 
 func incoming(dirs []*logDir) (bytes int64) {
@@ -55,19 +74,39 @@ func incoming(dirs []*logDir) (bytes int64) {
 	return bytes
 }
 
-// volumes returns the planner's view of a broker. It assumes separate volumes when in doubt, because the empty disks of
-// a new broker all look the same. Admission assumes the opposite, which only delays moves.
+// volume returns the space that a directory has after the running moves, if it does not share its volume.
+func (b *broker) volume(d *logDir) placement.Volume {
+	return placement.Volume{UsableBytes: d.UsableBytes - d.incoming - b.unplaced, TotalBytes: d.TotalBytes}
+}
+
+// volumes returns the planner's view of a broker. It assumes separate volumes, and admission assumes the opposite.
 func (b *broker) volumes() (volumes []placement.Volume) {
-	var counted []*logDir
 	for _, d := range b.candidates() {
-		shared := filter(b.dirs, d.sharesVolume)
-		if !slices.ContainsFunc(shared, func(other *logDir) bool { return slices.Contains(counted, other) }) {
-			v := d.Volume
-			v.UsableBytes -= incoming(shared) + b.unplaced
-			volumes, counted = append(volumes, v), append(counted, shared...)
-		}
+		volumes = append(volumes, b.volume(d))
 	}
 	return volumes
+}
+
+// fitsSeparately reports whether a move fits if no directories share a volume.
+func (s *snapshot) fitsSeparately(m move, reserve int64) bool {
+	for _, id := range adding(m) {
+		b := findBroker(s.brokers, id)
+		fits := func(d *logDir) bool { return s.size(idOf(m)) <= b.volume(d).Room(reserve) }
+		if !slices.ContainsFunc(b.candidatesFor(idOf(m)), fits) {
+			return false
+		}
+	}
+	return true
+}
+
+// firstStep returns the part of a move that adds only its first new replica. Replicas that the move removes stay in
+// place of the other new ones, so that an interruption cannot leave a wrong replication factor.
+func (v *view) firstStep(m move) move {
+	added, removed := adding(m), lists.Without(m.From, m.To)
+	removed = append(filter(removed, v.alive), slices.DeleteFunc(removed, v.alive)...) // keep the live ones longest
+	m.To = slices.Concat(lists.Without(m.To, added[1:]), removed[:min(len(removed), len(added)-1)])
+	m.Bytes /= int64(len(added))
+	return m
 }
 
 // remaining returns the bytes that a new replica still has to copy. One that is in sync can be smaller than the others
@@ -101,10 +140,8 @@ func (s *snapshot) countRunning() {
 // room returns the bytes that a directory is certain to have left for another move.
 func (s *snapshot) room(b *broker, d *logDir, reserve int64) int64 {
 	room := d.Room(reserve)
-	for _, neighbor := range s.brokers {
-		if s.hosts[neighbor.ID] == s.hosts[b.ID] && slices.ContainsFunc(neighbor.dirs, d.mayShareVolume) {
-			room -= incoming(filter(neighbor.dirs, d.mayShareVolume)) + neighbor.unplaced
-		}
+	for _, neighbor := range s.neighbors(b, d) {
+		room -= incoming(filter(neighbor.dirs, d.mayShareVolume)) + neighbor.unplaced
 	}
 	return room
 }
@@ -121,13 +158,13 @@ func (s *snapshot) admit(m move, reserve int64) (required []destination, fits bo
 	size, chosen := s.size(idOf(m)), map[*broker]*logDir{}
 	for _, id := range adding(m) {
 		b := findBroker(s.brokers, id)
-		candidates := b.candidates()
-		if existing := b.logs[idOf(m)].dir; existing != nil {
-			candidates = []*logDir{existing}
-		}
+		candidates := b.candidatesFor(idOf(m))
 		room := func(d *logDir) int64 { return s.room(b, d, reserve) }
 		switch fitting := filter(candidates, func(d *logDir) bool { return size <= room(d) }); len(fitting) {
 		case 0:
+			for b, d := range chosen {
+				b.expect(d, -size)
+			}
 			return nil, false
 		case len(candidates):
 			chosen[b] = nil
@@ -135,54 +172,71 @@ func (s *snapshot) admit(m move, reserve int64) (required []destination, fits bo
 			chosen[b] = slices.MaxFunc(fitting, func(x, y *logDir) int { return cmp.Compare(room(x), room(y)) })
 			required = append(required, destination{id, chosen[b].path})
 		}
-	}
-	for b, d := range chosen {
-		b.expect(d, size)
+		b.expect(chosen[b], size)
 	}
 	return required, true
 }
 
 // shortage is the reason why a running move cannot complete.
 type shortage struct {
-	broker int32
-	dir    *logDir // nil if the directory has failed
-	urgent bool    // the volume could fill within spaceTimeout
+	broker  int32
+	dir     *logDir // nil if the directory has failed
+	urgent  bool    // the volume could fill within spaceTimeout
+	certain bool    // the shortage exists even if the directory does not share its volume
+}
+
+// copyingTo returns the moves whose new replica on a broker is not in sync, those with the most left to copy first.
+func (s *snapshot) copyingTo(b *broker, moves []move) []move {
+	moves = filter(moves, func(m move) bool {
+		return slices.Contains(adding(m), b.ID) && !slices.Contains(s.partitions[idOf(m)].ISR, b.ID)
+	})
+	slices.SortStableFunc(moves, func(x, y move) int {
+		return cmp.Compare(s.remaining(idOf(y), b), s.remaining(idOf(x), b))
+	})
+	return moves
+}
+
+// burst returns the most bytes that a broker can receive within spaceTimeout, if some moves are limited to a speed.
+func (s *snapshot) burst(b *broker, moves []move, speed rate) int64 {
+	others := incoming(b.dirs) + b.unplaced
+	for _, m := range s.copyingTo(b, moves) {
+		others -= s.remaining(idOf(m), b)
+	}
+	if others > 0 || speed == unlimited {
+		speed = unthrottledRate
+	}
+	return int64(min(speed, unthrottledRate)) * int64(spaceTimeout/time.Second)
 }
 
 // shortages returns the moves that have to be canceled so that the others fit, starting with those that have the most
 // left to copy. The moves copy at most at the given speed. A broker that has not responded has no shortage.
 func (s *snapshot) shortages(moves []move, speed rate) map[partitionID]shortage {
-	found := map[partitionID]shortage{}
+	found, canceled, bursts := map[partitionID]shortage{}, map[*logDir]int64{}, map[*broker]int64{}
 	for _, b := range s.brokers {
-		ids := idsOf(filter(moves, func(m move) bool {
-			return slices.Contains(adding(m), b.ID) && !slices.Contains(s.partitions[idOf(m)].ISR, b.ID)
-		}))
-		slices.SortStableFunc(ids, func(x, y partitionID) int { return cmp.Compare(s.remaining(y, b), s.remaining(x, b)) })
-		others := incoming(b.dirs) + b.unplaced
-		for _, id := range ids {
-			others -= s.remaining(id, b)
+		bursts[b] = s.burst(b, moves, speed)
+	}
+	imminent := func(b *broker, d *logDir) (bytes int64) {
+		for _, neighbor := range s.neighbors(b, d) {
+			var shared int64
+			for _, other := range filter(neighbor.dirs, d.mayShareVolume) {
+				shared += other.incoming - canceled[other]
+			}
+			bytes += min(shared, bursts[neighbor])
 		}
-		burst := int64(unthrottledRate)
-		if others == 0 && speed != unlimited {
-			burst = min(burst, int64(speed))
-		}
-		burst *= int64(spaceTimeout / time.Second)
-		canceled := map[*logDir]int64{}
-		for _, id := range ids {
-			d := b.logs[id].dir
-			short, urgent := !b.allLogsKnown, false
+		return bytes
+	}
+	for _, b := range s.brokers {
+		for _, m := range s.copyingTo(b, moves) {
+			id := idOf(m)
+			d, short, urgent := b.logs[id].dir, !b.allLogsKnown, false
 			if d != nil {
-				var shared int64
-				for _, other := range filter(b.dirs, d.mayShareVolume) {
-					shared += other.incoming - canceled[other]
-				}
 				short = d.incoming-canceled[d] > d.Room(placement.RequiredReserve)
-				urgent = min(shared, burst) > d.Room(criticalReserve)
+				urgent = imminent(b, d) > d.Room(criticalReserve)
 			}
 			if urgent || short && !found[id].urgent {
-				found[id] = shortage{b.ID, d, urgent}
+				found[id] = shortage{b.ID, d, urgent, short}
 			}
-			if _, ok := found[id]; ok {
+			if _, ok := found[id]; ok && s.cancelable(m) {
 				canceled[d] += s.remaining(id, b)
 			}
 		}

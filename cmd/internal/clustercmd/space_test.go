@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -67,7 +68,7 @@ func TestAdmission(t *testing.T) {
 		"nearly copied":   {twoBrokers("b", disk("/x", 500, sizes{"b": 290})), true, true, ""},
 		"not created yet": {twoBrokers("b", disk("/x", 600, nil), disk("/y", 700, nil)), false, false, ""},
 		"other directory": {twoBrokers("b", disk("/x", 600, sizes{"b": 0}), disk("/y", 500, nil)), true, true, "/y"},
-		"shared volume":   {twoBrokers("b", disk("/x", 600, sizes{"b": 100}), disk("/y", 601, nil)), false, false, ""},
+		"shared volume":   {twoBrokers("b", disk("/x", 600, sizes{"b": 100}), disk("/y", 601, nil)), true, false, ""},
 		"perhaps shared":  {twoBrokers("b", disk("/x", 600, sizes{"b": 0}), disk("/y", 600, nil)), true, false, ""},
 		"future replica": {twoBrokers("", disk("/x", 99, sizes{"z": 300}), disk("/y", 600, sizes{"z-future": 1})),
 			false, false, ""},
@@ -139,6 +140,91 @@ func TestShortages(t *testing.T) {
 		}
 		if slices.Sort(got); strings.Join(got, " ") != tt.want {
 			t.Errorf("%s: got %v, want %q", name, got, tt.want)
+		}
+	}
+}
+
+// withNeighbor adds broker 3 on the host of broker 2.
+func withNeighbor(s *snapshot, dir describedDir) *snapshot {
+	b := &broker{Broker: placement.Broker{ID: 3, Alive: true}}
+	b.setLogDirs([]describedDir{dir})
+	s.brokers, s.hosts[3] = append(s.brokers, b), s.hosts[2]
+	return s
+}
+
+var twoCopies = move{Topic: "a", From: []int32{1}, To: []int32{1, 2, 3}}
+
+func TestReplicasOfOneMoveOnOneVolume(t *testing.T) {
+	for name, tt := range map[string]struct {
+		second, third int64 // free bytes
+		stepwise      bool
+		want          []int32
+	}{
+		"both fit":         {850, 850, false, twoCopies.To},
+		"one fits":         {849, 849, false, []int32{1, 2}},
+		"none fits":        {449, 449, false, nil},
+		"separate disks":   {500, 600, false, twoCopies.To},
+		"one disk is full": {500, 100, false, nil},
+		"canceled before":  {500, 600, true, []int32{1, 2}},
+	} {
+		e, s := executionOf(twoCopies), withNeighbor(twoBrokers("", disk("/x", tt.second, nil)), disk("/y", tt.third, nil))
+		e.stepwise[idOf(twoCopies)] = tt.stepwise
+		batch, _ := e.nextBatch(s, []move{twoCopies})
+		if !slices.Equal(append(batch, move{})[0].To, tt.want) || e.outdated != (len(tt.want) == 2) {
+			t.Errorf("%s: started %v, want %v; another plan follows: %v", name, batch, tt.want, e.outdated)
+		}
+	}
+}
+
+func TestFirstStepKeepsReplicationFactor(t *testing.T) {
+	v := &view{live: []int32{1, 3, 4, 5}}
+	step := v.firstStep(move{From: []int32{1, 2, 3}, To: []int32{4, 1, 5}, Bytes: 200})
+	if !slices.Equal(step.To, []int32{4, 1, 3}) || step.Bytes != 100 {
+		t.Errorf("got %+v, want 100 bytes to replace broker 2, which is down", step)
+	}
+}
+
+func TestSimilarDisksOnlyDelayMoves(t *testing.T) {
+	// Other files make up for the difference between the logs.
+	s := twoBrokers("", disk("/x", 500, sizes{"z": 300}), disk("/y", 501, nil))
+	if _, err := placement.SetReplicationFactor(s.cluster(), []string{"a", "b"}, 2); err != nil {
+		t.Error(err)
+	}
+	e := executionOf(copyOf("a"))
+	e.noRoom.since = time.Now().Add(-time.Hour)
+	batch, _ := e.nextBatch(twoBrokers("b", disk("/x", 600, sizes{"b": 0}), disk("/y", 600, nil)), e.queue)
+	if len(batch) > 0 || len(e.queue) != 1 || len(e.shortages) > 0 {
+		t.Errorf("beside someone else's move: started %v, queued %v, shortages %v", batch, e.queue, e.shortages)
+	}
+}
+
+func TestShortageOnVolumeOfTwoBrokers(t *testing.T) {
+	for speed, want := range map[rate]bool{unlimited: true, 20: true, 10: false} {
+		s := withNeighbor(twoBrokers("", disk("/x", 500, sizes{"a": 0})), disk("/y", 500, sizes{"a": 0}))
+		s.running[idOf(twoCopies)] = twoCopies
+		s.countRunning()
+		if got := s.shortages([]move{twoCopies}, speed)[idOf(twoCopies)]; got.urgent != want || got.certain {
+			t.Errorf("at speed %d: urgent is %v and certain is %v", speed, got.urgent, got.certain)
+		}
+	}
+}
+
+func TestMoveThatCannotBeCanceledKeepsItsSpace(t *testing.T) {
+	s := twoBrokers("ac", disk("/x", 460, sizes{"a": 0, "c": 0}))
+	s.partitions[idOf(copyOf("a"))] = kmsg.MetadataResponseTopicPartition{ISR: []int32{3}}
+	if !s.shortages([]move{twoCopies, copyOf("c")}, unlimited)[idOf(copyOf("c"))].urgent {
+		t.Error("the other move continues")
+	}
+}
+
+func TestDeleteDelay(t *testing.T) {
+	for want, c := range map[time.Duration]configs{
+		time.Minute:    nil,
+		time.Second:    {deleteDelayKey: {Value: new("1000")}, keepDeletedKey: {}},
+		maxDeleteDelay: {deleteDelayKey: {Value: new("1000")}, keepDeletedKey: {Value: new("9223372036854775807")}},
+	} {
+		if got := (&broker{configs: c}).deleteDelay(); got != want {
+			t.Errorf("got %v, want %v", got, want)
 		}
 	}
 }

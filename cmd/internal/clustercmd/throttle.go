@@ -125,17 +125,17 @@ func listEdits(key, list string, wanted []string) (subtract, add []edit) {
 	return subtract, add
 }
 
-// setMarks throttles exactly the given moves in some topics, and returns the topics that lacked a mark. A throttle must
-// not outlast its move, because the traffic of an in-sync replica would count against the rate of the others.
-func (r *runner) setMarks(ctx context.Context, names []string, moves []move) (added []string, _ error) {
-	topics, err := r.topicConfigs(ctx, names, leaderSide.listKey(), followerSide.listKey())
+// markEdits returns the edits, by topic, after which exactly the given moves are throttled in some topics.
+func (c *client) markEdits(ctx context.Context, names []string, moves []move) (subtractions, appends map[string][]edit,
+	_ error) {
+	topics, err := c.topicConfigs(ctx, names, leaderSide.listKey(), followerSide.listKey())
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	subtractions, appends, moved := map[string][]edit{}, map[string][]edit{}, groupByTopic(moves)
 	for topic, current := range topics {
 		if current == nil {
-			return nil, responseError("read the configs of topic "+topic, kerr.TopicAuthorizationFailed.Code, nil)
+			return nil, nil, responseError("read the configs of topic "+topic, kerr.TopicAuthorizationFailed.Code, nil)
 		}
 		for _, s := range sides {
 			var wanted []string
@@ -146,8 +146,29 @@ func (r *runner) setMarks(ctx context.Context, names []string, moves []move) (ad
 			subtractions[topic], appends[topic] = append(subtractions[topic], subtract...), append(appends[topic], add...)
 		}
 	}
+	unchanged := func(_ string, list []edit) bool { return list == nil }
+	maps.DeleteFunc(subtractions, unchanged)
+	maps.DeleteFunc(appends, unchanged)
+	return subtractions, appends, nil
+}
+
+// setMarks throttles exactly the given moves in some topics, and returns the topics that lacked a mark. A throttle must
+// not outlast its move, because the traffic of an in-sync replica would count against the rate of the others.
+//
+// The edits depend on the current lists, so those are read only from a broker that has applied the previous edits.
+func (r *runner) setMarks(ctx context.Context, names []string, moves []move) (added []string, _ error) {
+	if r.showsMarks != nil && !r.showsMarks[r.contact] {
+		if err := r.syncContact(ctx); err != nil {
+			return nil, err
+		}
+	}
+	subtractions, appends, err := r.markEdits(ctx, names, moves)
+	if err != nil || len(subtractions)+len(appends) == 0 {
+		return nil, err
+	}
+	r.showsMarks = map[int32]bool{}
 	for _, edits := range []map[string][]edit{subtractions, appends} { // a request can name each key only once
-		if maps.DeleteFunc(edits, func(_ string, list []edit) bool { return list == nil }); len(edits) == 0 {
+		if len(edits) == 0 {
 			continue
 		}
 		if err := r.checkOwner(ctx); err != nil {
@@ -157,6 +178,12 @@ func (r *runner) setMarks(ctx context.Context, names []string, moves []move) (ad
 			return nil, err
 		}
 	}
+	// This usually saves the barrier. A failure is no error, because another tool may have reverted the edits already.
+	err = awaitMetadata(ctx, r.contact, pollInterval, func() (bool, error) {
+		subtractions, appends, err := r.markEdits(ctx, names, moves)
+		return len(subtractions)+len(appends) == 0, err
+	})
+	r.showsMarks[r.contact] = err == nil
 	return slices.Sorted(maps.Keys(appends)), nil
 }
 
