@@ -2,52 +2,24 @@ package clustercmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/cmd/internal/cli"
 	"tidemark/internal/base/lists"
 )
 
-// rate is the value of --throttle in bytes per second. It implements pflag.Value.
-type rate int64
+type rate = cli.Rate
 
 const (
 	defaultRate rate = 50 << 20
-	unlimited   rate = -1
+	unlimited        = cli.Unlimited
 )
-
-var rateUnits = map[string]float64{"": 1, "k": 1e3, "m": 1e6, "g": 1e9, "ki": 1 << 10, "mi": 1 << 20, "gi": 1 << 30}
-
-func (r *rate) Set(text string) error {
-	if text = strings.TrimSuffix(strings.ToLower(text), "/s"); text == "none" {
-		*r = unlimited
-		return nil
-	}
-	unit := strings.TrimLeft(text, "0123456789.")
-	n, err := strconv.ParseFloat(strings.TrimSuffix(text, unit), 64)
-	if n *= rateUnits[strings.TrimSuffix(strings.TrimSpace(unit), "b")]; err != nil || n < 1 || n >= math.MaxInt64 {
-		return errors.New("use a positive number of bytes per second, such as 50000000, 50MB or 1GiB, or none")
-	}
-	*r = rate(n)
-	return nil
-}
-
-func (r *rate) String() string {
-	if *r == unlimited {
-		return "none"
-	}
-	return strconv.FormatInt(int64(*r), 10)
-}
-
-func (*rate) Type() string { return "rate" }
 
 // side is one of the two ends at which replication is throttled.
 type side string
