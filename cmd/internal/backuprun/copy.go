@@ -60,6 +60,8 @@ func (p *partition) continues(s backup.State) (bool, error) {
 		return false, nil
 	case p.topic.compacted && s.InPoint && s.Next > s.First && s.Created.Before(p.pass.keptSince()):
 		return false, nil // so should the records that compaction has removed
+	case p.topic.compacted && !s.InPoint && !p.isRecent(s) && s.Created.Before(p.pass.began):
+		return false, nil // an earlier run may have been killed before isUnchanged
 	}
 	same, err := p.hasSameHistory(s)
 	if err == nil && !same {

@@ -53,6 +53,7 @@ type run struct {
 	Options
 	writer    *backup.Writer // nil until the cluster id is known
 	clusterID string
+	began     time.Time
 	limiter   *rate.Limiter
 	fetched   atomic.Int64
 
@@ -62,7 +63,8 @@ type run struct {
 }
 
 func newRun(o Options) *run {
-	r := &run{Options: o, limiter: rate.NewLimiter(rate.Inf, throttleBytes), overtaken: map[string]int{}}
+	r := &run{Options: o, began: o.Env.Now().Truncate(time.Millisecond),
+		limiter: rate.NewLimiter(rate.Inf, throttleBytes), overtaken: map[string]int{}}
 	if o.Throttle > 0 {
 		r.limiter.SetLimit(rate.Limit(o.Throttle))
 	}

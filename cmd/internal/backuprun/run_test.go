@@ -197,6 +197,24 @@ func TestMissedTombstoneDoesNotReviveAKey(t *testing.T) {
 	}
 }
 
+func TestUnfinishedCopyOfACompactedLogIsKeptOnlyWhileTombstonesLast(t *testing.T) {
+	for pause, wantKept := range map[time.Duration]bool{time.Hour: true, 13 * time.Hour: false} {
+		t.Run(pause.String(), func(t *testing.T) {
+			f := newFixture(t, map[string]string{"log.cleanup.policy": "compact"})
+			f.write("a", "x")
+			f.Inject(afterOpen, tidemarktest.Fault{Err: kerr.UnknownServerError, Times: 1})
+			if err := f.onePass(); !isTemporary(err) {
+				t.Fatal(err)
+			}
+			f.Env.Now = func() time.Time { return time.Now().Add(pause) }
+			r := f.backUp()
+			if f.expect(r, "a", "0:x"); (r.FetchedBytes == 0) != wantKept {
+				t.Errorf("got %+v", r)
+			}
+		})
+	}
+}
+
 func TestTopicsAreCreatedAllTheTime(t *testing.T) {
 	f := newFixture(t, nil)
 	var created atomic.Int32
