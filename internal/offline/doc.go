@@ -11,6 +11,7 @@
 //   - verify: finds corruption and data loss
 //   - repair: fixes what verify finds
 //   - verifybucket: compares a bucket with the remote log metadata, and repairs both
+//   - backup: the directory of restore points, and the consistent cut of a running cluster
 //   - rescue: restores topics, nodes and past states, removes records, and converts a ZooKeeper-mode broker
 //   - zookeeper: reads what Kafka keeps in ZooKeeper
 //   - oldconfig: translates the configs of ZooKeeper mode
