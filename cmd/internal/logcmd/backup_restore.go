@@ -104,6 +104,11 @@ func (b *backupRestoreFlags) run(o *options, r rescue.Options) (*rescue.Summary,
 	if err != nil {
 		return nil, err
 	}
+	_, listed := b.Brokers[b.NodeID]
+	if roles := o.properties["process.roles"]; roles != "" && listed != slices.Contains(server.ProcessRoles, "broker") {
+		return nil, fmt.Errorf("node %d has process.roles=%s: list all brokers, and no other node, with --brokers",
+			b.NodeID, roles)
+	}
 	b.Select = func(topics []string) ([]string, error) { return selectRestored(topics, o.topics, b.excluded) }
 	summary, err := rescue.FromBackup(o.ctx, r, b.BackupOptions)
 	if info, statErr := o.fs.Stat(b.To); b.apply && cmp.Or(err, statErr) == nil && info.Sys().(*syscall.Stat_t).Uid == 0 {
