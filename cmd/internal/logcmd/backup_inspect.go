@@ -28,9 +28,9 @@ cannot be read.
 
 Exit status: 0 success, 1 a manifest is damaged, 2 the command failed.`
 
-const backupVerifyHelp = `Verify compares the segments of every restore point with the sizes and checksums in its manifest.
-It names each damaged file, and the points that need it. It reads each byte once, works on
-read-only media, and can run at the same time as create.
+const backupVerifyHelp = `Verify compares the segments of every restore point with the sizes and checksums in its
+manifest. It names each damaged file, and the points that need it. It reads each byte once,
+works on read-only media, and can run at the same time as create.
 
 If the last point is affected, verify marks the partition, and the next run of create copies it
 again. That also repairs the earlier points, if the cluster still has the same records.

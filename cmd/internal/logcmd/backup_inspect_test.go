@@ -52,11 +52,12 @@ func TestListAndVerifyStoredBackup(t *testing.T) {
 
 func TestToolsAndBrokersDoNotChangeABackup(t *testing.T) {
 	dir := copyOfStoredBackup(t)
+	mustWrite(t, filepath.Join(dir, ".lock"), nil)
 	before := brokertest.TreeHash(t, dir)
 	for _, path := range []string{filepath.Join(dir, "a-0"), filepath.Join(dir, "retired", "1", "b-0")} {
 		expectOnBackup(t, "log verify", path, 0)
 		expectOnBackup(t, "log repair --apply", path, 2, "holds a backup")
-		expectOnBackup(t, "log cut --apply --offset 6", path, 2, "holds a backup")
+		expectOnBackup(t, "log cut --apply --no-broker --offset 6", path, 2, "holds a backup")
 	}
 	expectOnBackup(t, "log adopt --apply --cluster-id MkU3OEVBNTcwNTJENDM2Qg", dir, 2, "holds a backup")
 	_, err := brokertest.TryStart(t, broker.Options{Properties: map[string]string{"log.dirs": dir,
