@@ -147,6 +147,13 @@ func TestExpiryKeepsTheLastIntactPoint(t *testing.T) {
 	wantPoints(t, d, []int{3, 4, 5})
 }
 
+func TestExpiryAfterARetiredCopyWasLost(t *testing.T) {
+	d, mem := inMemory(run{1, 0, []source{{"a", 'A', 20, 30}}}, upTo(5, 0, 30))
+	check(mem.RemoveAll(d.path(retiredDir)))
+	must(upTo(6, 3, 30).on(d))
+	wantPoints(t, d, []int{2, 3}, 1)
+}
+
 func TestExpiryWithAWrongClock(t *testing.T) {
 	for _, c := range []struct {
 		hours []int64

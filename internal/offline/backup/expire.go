@@ -9,7 +9,6 @@ import (
 	"syscall"
 	"time"
 
-	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
 
@@ -109,22 +108,32 @@ func (at *locator) removeFilesBefore(oldest *Point) error {
 		}
 	}
 	for _, l := range at.logs(oldest) {
-		if first := l.Files.Segments[0].Base; err == nil && first > 0 {
-			err = at.removeSegmentsBefore(l.Dir, first)
+		if err == nil && l.Files.Segments[0].Base > 0 {
+			err = l.removeEarlierSegments()
 		}
 	}
 	return err
 }
 
-func (d Dir) removeSegmentsBefore(dir string, first int64) error {
-	names, err := d.list(dir)
-	if !slices.Contains(names, layout.FileName(first, layout.Log)) {
+func (l Log) removeEarlierSegments() error {
+	first := l.Files.Segments[0]
+	names, err := l.backup.list(l.Dir)
+	if !slices.Contains(names, first.name()) {
 		return err // if that segment was empty, one with a lower base offset may have replaced it
 	}
+	names = slices.DeleteFunc(names, func(name string) bool {
+		base, ok := segmentOf(name)
+		return !ok || base >= first.Base
+	})
+	var saved Files
+	if len(names) > 0 && readJSON(l.backup.FS, filepath.Join(l.Dir, ProgressFile), &saved) == nil &&
+		saved.CreatedMs != l.Files.CreatedMs {
+		return nil // the point's retired copy is lost, and this one belongs to later points
+	}
 	for _, name := range names {
-		if base, ok := segmentOf(name); err == nil && ok && base < first {
-			err = d.FS.Remove(filepath.Join(dir, name))
+		if err := l.backup.FS.Remove(filepath.Join(l.Dir, name)); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
