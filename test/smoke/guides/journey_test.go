@@ -90,9 +90,10 @@ func (j *journey) scrape() {
 }
 
 func (j *journey) checkClientTimeouts(section string) {
-	table := regexp.MustCompile(`(?m)(^\|.*\n)+`).FindString(section)
-	if table == "" || !strings.Contains(j.page("failover.md"), table) {
-		j.t.Errorf("the checklist's client timeouts differ from those in failover.md:\n%s", table)
+	const config = "socket.connection.setup.timeout.ms"
+	if !strings.Contains(section, "(failover.md#client-timeouts)") || strings.Contains(section, config) ||
+		!strings.Contains(j.page("failover.md"), config) {
+		j.t.Errorf("the checklist must link to the client timeouts in failover.md, and not repeat them:\n%s", section)
 	}
 }
 
