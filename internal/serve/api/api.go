@@ -118,6 +118,7 @@ type API struct {
 	creations     pendingCreations
 	attempts      creationAttempts // tracks the creation of internal topics for streams groups
 	incidents     incident.Log
+	targetLookups incident.TargetQueue
 	incidentLines incident.LogLimit
 	firstBatches  firstBatches
 }

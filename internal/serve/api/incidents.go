@@ -96,12 +96,19 @@ func (a *API) noteTargets(s incident.Subject) {
 	if s.Resource.Type != auth.TransactionalIDType || incident.RoleOf(s.API) != incident.Producer {
 		return
 	}
-	// The caller may be running in a callback of the coordinator.
-	go a.Transactions.Describe(s.Resource.Name, func(d txn.Description, err error) {
+	a.targetLookups.Add(s, a.lookUpTargets) // the caller may be running in a callback of the coordinator
+}
+
+// lookUpTargets waits for the coordinator, so that lookups cannot accumulate in its queue.
+func (a *API) lookUpTargets(s incident.Subject) {
+	done := make(chan struct{})
+	a.Transactions.Describe(s.Resource.Name, func(d txn.Description, err error) {
+		defer close(done)
 		if err == nil {
 			a.incidents.SetTargets(s, d.Targets)
 		}
 	})
+	<-done
 }
 
 func (a *API) noteUnknownTopic(c *call, topic string) {
