@@ -182,13 +182,20 @@ func (o *options) printCauses(r *why.Report) error {
 func (o *options) printCoverage(r *why.Report) {
 	w := o.env.Stderr
 	fmt.Fprint(w, summaryLine(r))
-	if r.HiddenErrors > 0 {
-		fmt.Fprintf(w, " The filter hides %s that may be related.", numFmt.Count(int64(r.HiddenErrors), "error"))
-	}
 	if r.HiddenNotes > 0 {
 		fmt.Fprintf(w, " --all adds %s.", numFmt.Count(int64(r.HiddenNotes), "note"))
 	}
 	fmt.Fprintln(w)
+	if r.HiddenErrors > 0 {
+		fmt.Fprintf(w, "Outside the filter, %s may be related:\n", numFmt.Count(int64(r.HiddenErrors), "error"))
+	}
+	for i, f := range r.HiddenCauses {
+		if i == human.MaxListed {
+			fmt.Fprintln(w, "  Use --json to list all.")
+			break
+		}
+		fmt.Fprintf(w, "  [%s] %s\n", f.Cause, f.Sentence)
+	}
 	if r.Connection != "" {
 		fmt.Fprintln(w, r.Connection)
 	}

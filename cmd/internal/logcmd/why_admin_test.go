@@ -42,3 +42,14 @@ func TestWhyDetectsTLSWithoutSendingTheToken(t *testing.T) {
 	expectWhy(t, "--admin "+server.Listener.Addr().String()+" --token-file "+certs.File(t, []byte("sesame")), 2, "",
 		"does not use TLS")
 }
+
+func TestWhyPrintsErrorsOfOtherAreasWithoutFailing(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"type":"summary","findings":[],"hiddenErrors":1,`+
+			`"hiddenCauses":[{"cause":"broker-down","severity":"error","sentence":"Broker 3 is down."}]}`)
+	}))
+	defer server.Close()
+	line := "--about disks --admin " + server.Listener.Addr().String()
+	expectWhy(t, line, 0, "", "1 error may be related:\n  [broker-down] Broker 3 is down.")
+	expectWhy(t, line+" --json", 0, `"hiddenCauses":[{`, "")
+}

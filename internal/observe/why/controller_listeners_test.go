@@ -1,6 +1,7 @@
 package why_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -41,8 +42,20 @@ func TestClientOfAControllerListener(t *testing.T) {
 			if got != c.want {
 				t.Errorf("%s: %+v", name, w.askBroker().Findings)
 			}
-			if w.question.Topics = []string{w.topic}; c.want == why.Warning {
+			if c.want == why.Warning {
 				w.wantAlarm("controller-listener", `"shop"`, "CONTROLLER of node 1", "127.0.0.1:9092")
+				w.commit(0)
+				for _, w.question = range []why.Question{{Topics: []string{w.topic}}, {Group: w.group},
+					{Topics: []string{w.topic}, Area: why.Producers}} {
+					r := w.askBroker()
+					named := slices.ContainsFunc(r.Findings, func(f why.Finding) bool { return f.Cause == "controller-listener" })
+					if !named || hasAlarm(r, "") {
+						t.Errorf("%s: want only a note for %+v, got %+v", name, w.question, r.Findings)
+					}
+				}
+				w.question = why.Question{}
+				time.Sleep(time.Minute)
+				w.wantNoAlarm()
 			}
 		})
 	}

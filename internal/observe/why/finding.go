@@ -65,6 +65,8 @@ type Finding struct {
 
 	partitions []kafka.TopicPartition // affected in addition to Partition; -1 stands for any partition of the topic
 	exactScope bool                   // Affects is not extended to other groups and topics
+	// unknownScope marks a warning about one client whose group and topics are unknown. It is a note for each of them.
+	unknownScope bool
 	// restrict rewrites a finding about many partitions for some of them. It may be nil, and may return nil.
 	restrict func(partitionFilter) *Finding
 
@@ -89,6 +91,8 @@ type Summary struct {
 	// HiddenErrors counts the unlisted errors that may affect the selected group and topics: those in other areas, and
 	// those of groups whose topics are unknown.
 	HiddenErrors int `json:"hiddenErrors,omitempty"`
+	// HiddenCauses holds those errors. They are kept apart from the findings, which determine the exit status.
+	HiddenCauses []Finding `json:"hiddenCauses,omitempty"`
 	// Brokers is zero for directories and read-only brokers, and in the report of an older release.
 	Brokers BrokerCount `json:"brokers,omitzero"`
 	// States describes the group and the topics that the question selects.

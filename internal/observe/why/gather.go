@@ -315,7 +315,8 @@ func (g *gatherer) buildReport() *Report {
 			r.Groups++
 		}
 	}
-	r.Findings, r.HiddenErrors = diagnose(&g.clusterState, g.q)
+	r.Findings, r.HiddenCauses = diagnose(&g.clusterState, g.q)
+	r.HiddenErrors = len(r.HiddenCauses)
 	if g.survey != nil && !g.readOnly {
 		total, down := g.survey.CountBrokers()
 		r.Brokers = BrokerCount{Up: total - len(down), Total: total}

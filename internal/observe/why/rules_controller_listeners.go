@@ -53,7 +53,7 @@ func (cs *clusterState) controllerClient(n *node, r *incidentGroup) (one *Findin
 	default:
 		return nil
 	}
-	one.prominent = true
+	one.prominent, one.unknownScope = true, true
 	address, _ := survey.BootstrapServer(cs.reachableBrokers)
 	return one.advise("Set the client's bootstrap.servers to a broker's listener, such as %s. If it is already set that "+
 		"way, check that no advertised.listeners or port mapping leads to the controller's port.", address)

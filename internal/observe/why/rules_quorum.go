@@ -19,7 +19,7 @@ func DiagnoseQuorum(s quorum.Status, q Question) *Report {
 	cs := &clusterState{quorum: &s, image: metadata.NewImage()}
 	findings, hidden := diagnose(cs, q)
 	return &Report{Findings: findings,
-		Summary: Summary{Type: "summary", Quorum: cs.describeQuorum(q), HiddenErrors: hidden}}
+		Summary: Summary{Type: "summary", Quorum: cs.describeQuorum(q), HiddenErrors: len(hidden), HiddenCauses: hidden}}
 }
 
 // describeQuorum returns "" for a sole voter, which is always the active controller.

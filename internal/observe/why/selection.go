@@ -78,21 +78,21 @@ func (q Question) selectsScope(f *Finding, s Scope) bool {
 	return (s.AllTopics || slices.ContainsFunc(s.Topics, q.Matches)) && (inGroup || f.Group == "" && f.Severity == Error)
 }
 
-// diagnose returns the findings for a question with the most urgent first, and [Summary.HiddenErrors].
-func diagnose(cs *clusterState, q Question) (findings []Finding, hiddenErrors int) {
+// diagnose returns the findings for a question with the most urgent first, and [Summary.HiddenCauses].
+func diagnose(cs *clusterState, q Question) (findings, hidden []Finding) {
 	all, d := applyRules(cs), newDependencies(cs, q.Group)
 	for i := range all {
 		all[i].Affects = d.scopeOf(&all[i])
 	}
 	linkRootCauses(all)
 
-	var hidden []Finding
 	for _, f := range all {
 		if !q.lists(f.listing, f.Area) {
 			continue
 		}
 		if !q.selectsScope(&f, f.Affects) {
 			if q.Group == "" && len(f.roots) == 0 && d.hasUnknownTopics(&f) {
+				f.restrict = nil // see restrictTo
 				hidden = append(hidden, f)
 			}
 			continue
@@ -102,13 +102,19 @@ func diagnose(cs *clusterState, q Question) (findings []Finding, hiddenErrors in
 		switch {
 		case slices.ContainsFunc(f.roots, selected):
 		case q.selectsArea(&f):
+			if f.unknownScope && q.narrowed() {
+				f.asNote()
+			}
 			findings = append(findings, f)
 		case f.Severity == Error && len(f.roots) == 0 && (f.listing == always || q.narrowed()):
 			hidden = append(hidden, f)
 		}
 	}
 	sortByUrgency(findings)
-	return mergeRepeated(findings), len(mergeRepeated(hidden))
+	if sortByUrgency(hidden); len(hidden) > 0 {
+		hidden = mergeRepeated(hidden)
+	}
+	return mergeRepeated(findings), hidden
 }
 
 // restrictTo bases the text and the severity of a finding on the partitions that the selection depends on. It also

@@ -88,6 +88,27 @@ func TestNoFilterHidesAnOutage(t *testing.T) {
 	}
 }
 
+func TestEveryAreaReportsTheErrorsOfTheSelection(t *testing.T) {
+	for _, c := range slices.Concat(brokerOutages, otherOutages, placementOutages) {
+		m := newMadeUp(t)
+		c.build(m)
+		m.group("reader", "a", "b", "c", "dlq.a")
+		for _, q := range []why.Question{{}, {Group: "reader"}, {Topics: []string{"a"}}} {
+			all := m.ask(q).Findings
+			for _, q.Area = range []why.Area{why.Cluster, why.Controllers, why.Producers, why.Consumers, why.Disks,
+				why.Lookups} {
+				r := m.ask(q)
+				r.Findings = append(r.Findings, r.HiddenCauses...)
+				for _, f := range all {
+					if f.Severity == why.Error && !hasAlarm(r, f.Cause) {
+						t.Errorf("%s: %+v omits %+v", c.name, q, f)
+					}
+				}
+			}
+		}
+	}
+}
+
 // topicFaults create a topic that clients cannot use. Broker 3 is down.
 var topicFaults = []func(m *fakeSurvey, topic string){
 	func(m *fakeSurvey, topic string) { m.topic(topic, ids(3, 2), nil) },
