@@ -91,6 +91,14 @@ func (v *Voter) Receive(message []byte) error {
 		if v.isCurrent(m) && v.hasForgotten(m) {
 			return v.giveUpVote(m)
 		}
+	case pb.MsgPreVote:
+		// A leader that campaigns for a later epoch has stepped down, but the library would follow it until the election
+		// timeout. This is the only sign from a leader that can send messages but not receive them.
+		if nodeID(m.GetFrom()) == v.Status().Leader && int32(m.GetTerm()) > v.ballot.epoch {
+			v.step(m)
+			v.ForgetLeader()
+			return nil
+		}
 	case pb.MsgReadIndex:
 		if !v.leads() { // the library would forward it to the leader on the sender's behalf
 			return nil

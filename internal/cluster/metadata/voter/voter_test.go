@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 
 	"tidemark/internal/cluster/metadata/metalog"
 	"tidemark/record"
@@ -88,6 +89,23 @@ func TestSoleVoterLeadsAtOnce(t *testing.T) {
 	}
 	if n := strings.Count(lines.String(), "\n"); n == 0 || n != strings.Count(lines.String(), "level=DEBUG") {
 		t.Errorf("the library's lines are not all at debug level:\n%s", &lines)
+	}
+}
+
+func TestFollowerForgetsALeaderThatCampaigns(t *testing.T) {
+	for name, c := range map[string]struct{ from, epoch, wantLeader int32 }{
+		"the leader":                      {0, 2, metalog.None},
+		"delayed since the last election": {0, 1, 0},
+		"another follower":                {2, 2, 0},
+	} {
+		follower := quietQuorum(t, 3, 3).nodes[1].voter
+		message, err := proto.Marshal(&pb.Message{Type: pb.MsgPreVote.Enum(), From: new(raftID(c.from)),
+			To: new(raftID(1)), Term: new(uint64(c.epoch))})
+		check(t, err)
+		check(t, follower.Receive(message))
+		if s := follower.Status(); s.Leader != c.wantLeader || s.Epoch != 1 {
+			t.Errorf("%s: %+v", name, s)
+		}
 	}
 }
 
