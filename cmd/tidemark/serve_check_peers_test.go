@@ -149,7 +149,11 @@ func TestCheckPeersFindsMistakes(t *testing.T) {
 		nodes[0].Stop()
 		time.Sleep(5 * time.Second)
 		expectMistakesToFail(t, ca, o)
-		expectCheck(t, o, untrusted, 0, "warning: this node at ", keystore, mayRejectPeers)
+		expectCheck(t, o, untrusted, 1, "this node at ", keystore, "broker 1 would not connect")
+		expectCheck(t, o, props{"super.users": "User:admin;User:alice"}, 1, "CONTROLLER would deny User:node")
+		// Only this node trusts the new CA.
+		untrusted["ssl.truststore.location"] = certs.File(t, append(ca.PEM(), other.PEM()...))
+		expectCheck(t, o, untrusted, 1, "broker 1 would not connect")
 		expectMistakesToFail(t, ca, changed(o, props{"process.roles": "controller",
 			"listeners": "CONTROLLER://127.0.0.1:9100"}))
 
@@ -215,6 +219,29 @@ func TestCheckWarnsIfOnlyOtherNodesAreSuperUsers(t *testing.T) {
 		nodes[0].Stop()
 		time.Sleep(5 * time.Second)
 		expectCheck(t, o, nil, 0, "warning: this node at", "User:CN=node0")
+		for _, users := range []string{"User:CN=node0;User:CN=node1", "User:admin;User:CN=node1"} {
+			expectCheck(t, o, props{"super.users": users}, 1, "User:CN=node2", "which voter 2 needs")
+		}
+	})
+}
+
+func TestCheckPassesChangesThatThePeersAccept(t *testing.T) {
+	brokertest.Simulate(t, func(t *testing.T) {
+		ca, other := certs.NewCA(t), certs.NewCA(t, func(r *certs.Request) { r.Subject.CommonName = "X" })
+		nodes := securedTrio(t, ca)
+		for _, n := range nodes[1:] {
+			n.Options = changed(n.Options, props{"super.users": "User:node;User:alice",
+				"ssl.truststore.location": certs.File(t, append(ca.PEM(), other.PEM()...))})
+		}
+		nodes.Start()
+		time.Sleep(time.Second)
+		o := nodes[0].Options
+		expectCheck(t, o, props{brokerLogin: scramLogin("alice", "s3cret")}, 0, mayRejectPeers)
+		const keystore = "listener.name.internal.ssl.keystore.location"
+		o = changed(o, props{keystore: other.Settings(t, certs.PEM, other.Issue(t, "node"))["ssl.keystore.location"]})
+		expectCheck(t, o, nil, 0, mayRejectPeers)
+		// The warning about the certificate does not end the check of that listener.
+		expectCheck(t, o, props{"super.users": "User:alice"}, 1, "INTERNAL would deny User:node")
 	})
 }
 

@@ -3,6 +3,7 @@ package broker
 import (
 	"time"
 
+	"tidemark/internal/broker/peercheck"
 	"tidemark/internal/cluster/metadata/quorum"
 	"tidemark/internal/cluster/noderpc"
 	"tidemark/internal/cluster/peer"
@@ -12,11 +13,11 @@ import (
 func startNodeRPC(b *baseNode, clusterID string, cluster *quorum.Observer, brokers, controllers *peer.Dialer,
 ) *noderpc.Network {
 	c := b.config()
+	toBrokers := noderpc.Listener{Name: c.InterBrokerListenerName, Dialer: brokers}
+	toControllers := noderpc.Listener{Name: c.ControllerListenerNames[0], Dialer: controllers}
+	peercheck.Serve(b.mux, b.listeners, toBrokers, toControllers)
 	n := noderpc.Connect(noderpc.Options{Mux: b.mux, ClusterID: clusterID, Image: cluster.Image,
-		Voters:      cluster.VoterAddresses,
-		Brokers:     noderpc.Listener{Name: c.InterBrokerListenerName, Dialer: brokers},
-		Controllers: noderpc.Listener{Name: c.ControllerListenerNames[0], Dialer: controllers},
-		Clock:       time.Now, Logger: b.log})
+		Voters: cluster.VoterAddresses, Brokers: toBrokers, Controllers: toControllers, Clock: time.Now, Logger: b.log})
 	b.stops.call(closeWebUI, n.Stop) // a pending long poll would delay the shutdown of the controller's server
 	b.stops.call(closeListeners, n.Close)
 	return n

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sasl"
@@ -89,6 +90,24 @@ func (s *Set) clientLogin(l config.Listener, mechanismKey string) (mechanism sas
 		return nil, fmt.Errorf("%s=%s: %w", mechanismKey, name, err)
 	}
 	return mechanism, nil
+}
+
+// LoginUser returns the user as which this node authenticates to a listener of other nodes. It returns "" if the user
+// comes from a token or a Kerberos ticket.
+func (s *Set) LoginUser(listener, mechanism string) string {
+	modules, err := s.jaasModules(s.opts.Config(), listener, mechanism)
+	if err != nil || mechanism != "PLAIN" && !strings.HasPrefix(mechanism, "SCRAM-") {
+		return ""
+	}
+	for _, m := range modules {
+		if strings.EqualFold(m.Options["tokenauth"], "true") {
+			break
+		}
+		if user := m.Options["username"]; user != "" {
+			return user
+		}
+	}
+	return ""
 }
 
 // clientStores holds the certificates with which this node connects to one listener of other nodes.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"io"
 	"net"
@@ -53,6 +54,15 @@ func (l *Listener) TryHandshake(ctx context.Context, d *peer.Dialer, host string
 		principal.Name, err = stores.User(certificate)
 	}
 	return principal, cmp.Or(err, clientErr)
+}
+
+// CertificateUser returns the user for a client certificate, unless the listener uses SASL or no mapping rule applies.
+func (l *Listener) CertificateUser(c *x509.Certificate) (user string, ok bool) {
+	if l.certificates == nil || l.SASL != nil {
+		return "", false
+	}
+	user, err := l.certificates.current.Load().User(c)
+	return user, err == nil
 }
 
 // TryLogin authenticates the dialer of a SASL listener in memory, with the SCRAM users of image. It logs nothing.

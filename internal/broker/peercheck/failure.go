@@ -29,6 +29,7 @@ const (
 	UntrustedCertificate
 	WrongHostName
 	OwnCertificate
+	NotTrustedByPeer // a peer would reject the certificate of the node's own listener
 	Handshake
 	WrongMechanism
 	UsersNotLoaded // a controller without metadata rejects a SCRAM user
@@ -99,6 +100,8 @@ func (p probe) setting() string {
 		return strings.TrimPrefix(p.source+", ", ", ") + "advertised.listeners and the names in that certificate"
 	case OwnCertificate:
 		return keystore + ", and " + truststore + " on " + p.name
+	case NotTrustedByPeer:
+		return keystore + ", and the truststore of that peer"
 	case Handshake:
 		return s.Key("ssl.enabled.protocols") + " and " + s.Key("ssl.cipher.suites")
 	case WrongMechanism:

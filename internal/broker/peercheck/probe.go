@@ -2,8 +2,10 @@ package peercheck
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"slices"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,6 +23,10 @@ type probe struct {
 	inconclusive bool // the failure may not affect the peers
 	knowsLeader  bool
 	voters       []kmsg.DescribeQuorumResponseNode
+	certificate  []byte          // of the peer's listener
+	clusterID    string          // set only if the peer runs Tidemark
+	inbound      *dialerResponse // nil if it is unknown how the peer connects to this node
+	asVoter      *dialerResponse // how a broker connects to this node's controller listener
 }
 
 var lacksClusterAction = &Failure{NotAuthorized, "it denies this node's principal ClusterAction on the cluster."}
@@ -33,25 +39,47 @@ func (c *checker) probe(ctx context.Context, t target) probe {
 	if t.toController {
 		first = rafttransport.LeaderRequest(c.ClusterID)
 	}
-	conn, response, failure := c.Connect(ctx, t.dialer, t.address, c.Timeout, first)
+	var certificate atomic.Value
+	conn, response, failure := c.Connect(ctx, recordingCertificate(*t.dialer, &certificate), t.address, c.Timeout, first)
 	p := probe{target: t, failure: failure}
 	if failure != nil {
 		return p
 	}
 	defer conn.Close()
+	p.certificate, _ = certificate.Load().([]byte)
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	if t.toController {
 		p.failure = c.checkController(ctx, conn, response.(*kmsg.FetchResponse), &p)
 	} else {
-		p.failure = c.checkBroker(ctx, conn, response.(*kmsg.MetadataResponse))
+		p.failure = c.checkBroker(ctx, conn, response.(*kmsg.MetadataResponse), &p)
 	}
 	if p.failure == nil {
 		if quorum, err := conn.DescribeQuorum(ctx); err == nil {
 			p.voters = quorum.Nodes
 		}
+		p.inbound = c.askPeer(ctx, conn, &p, t.channel)
+		if !t.toController && c.ControllerDialer != nil {
+			p.asVoter = c.askPeer(ctx, conn, &p, c.controllerTarget(t.id, "", "").channel)
+		}
 	}
 	return p
+}
+
+// recordingCertificate returns a copy of a dialer that stores the server's certificate.
+func recordingCertificate(d peer.Dialer, certificate *atomic.Value) *peer.Dialer {
+	if forHost := d.TLS; forHost != nil {
+		d.TLS = func(host string) *tls.Config {
+			config := forHost(host)
+			verify := config.VerifyConnection
+			config.VerifyConnection = func(state tls.ConnectionState) error {
+				certificate.Store(state.PeerCertificates[0].Raw)
+				return verify(state)
+			}
+			return config
+		}
+	}
+	return &d
 }
 
 func (c *checker) checkController(ctx context.Context, conn *peer.Conn, r *kmsg.FetchResponse, p *probe) *Failure {
@@ -70,7 +98,9 @@ func (c *checker) checkController(ctx context.Context, conn *peer.Conn, r *kmsg.
 		if err != nil {
 			return failf(NoResponse, "%v.", err)
 		}
-		switch status := response.(*protocol.VoterResponse); {
+		status := response.(*protocol.VoterResponse)
+		p.clusterID = status.ClusterID
+		switch {
 		case status.ErrorCode != 0, status.NodeID == p.id:
 		case p.source == bootstrapKey:
 			p.target = c.controllerTarget(status.NodeID, p.address, p.source)
@@ -84,9 +114,12 @@ func (c *checker) checkController(ctx context.Context, conn *peer.Conn, r *kmsg.
 	return nil
 }
 
-func (c *checker) checkBroker(ctx context.Context, conn *peer.Conn, r *kmsg.MetadataResponse) *Failure {
+func (c *checker) checkBroker(ctx context.Context, conn *peer.Conn, r *kmsg.MetadataResponse, p *probe) *Failure {
 	if c.ClusterID != "" && r.ClusterID != nil && *r.ClusterID != c.ClusterID {
 		return failf(WrongCluster, "it is in cluster %s, and this node is in %s.", *r.ClusterID, c.ClusterID)
+	}
+	if b := c.Image.Broker(p.id); b != nil && b.IsTidemark() && r.ClusterID != nil {
+		p.clusterID = *r.ClusterID
 	}
 	switch allowed, err := allowsClusterAction(ctx, conn); {
 	case err != nil:

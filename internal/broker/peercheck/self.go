@@ -18,33 +18,48 @@ import (
 	"tidemark/internal/security/auth"
 )
 
-// probeSelf checks the listener to which the given peers connect, and returns a probe only for a failure. Their
-// credentials are unknown here, so it uses the node's own. Kafka also needs those to work, because it connects to
-// itself.
+// probeSelf checks the listener to which the given peers connect, and returns a probe only for a failure. Their secrets
+// are unknown here, so it tries the node's own credentials, and then uses what the peers have reported.
 func (c *checker) probeSelf(ctx context.Context, peers []probe) []probe {
-	if len(peers) == 0 || c.Config.Broker().Member.Membership == config.Standby { // no node depends on a standby
+	if len(peers) == 0 {
 		return nil
 	}
-	all, ch := c.Listeners.All(), peers[0].channel
-	i := slices.IndexFunc(all, func(l *listeners.Listener) bool { return l.Name == ch.listener })
-	if i < 0 {
+	l, own := c.ownListener(peers[0].channel)
+	if l == nil {
 		return nil
-	}
-	p := probe{target: target{channel: ch, name: "this node", id: c.self, address: all[i].Advertised.Address()}}
-	if listed := settings.Controllers(c.Config.Broker()).Voters[c.self]; ch.toController && listed != "" {
-		p.address, p.source = listed, votersKey
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	if p.failure = c.checkOwnListener(ctx, all[i], p.target, peers); p.failure == nil {
+	p := probe{target: own, failure: c.checkOwnListener(ctx, l, own, peers)}
+	// A truststore or a list of PLAIN users may cover only the other nodes.
+	allResponded := !slices.ContainsFunc(peers, func(p probe) bool { return p.inbound == nil })
+	switch {
+	case p.failedWith(OwnCertificate) && allResponded && newDialerRequest(own).verify(own.dialer) != nil:
+		p.inconclusive = true // the peers' truststores decide
+	case p.failedWith(OwnCertificate), p.failedWith(WrongCredentials) && own.dialer.SASL.Name() == "PLAIN":
+		p.inconclusive = c.probe(ctx, own).failure != nil // a mistake if the running node accepts these credentials
+	}
+	if failure := c.checkInbound(l, peers); failure != nil && p.result().Status != Rejected {
+		p = probe{target: own, failure: failure}
+	}
+	if p.failure == nil {
 		return nil
 	}
-	// A truststore or a list of PLAIN users may cover only the other nodes. The failure is a known mistake only if the
-	// running node still accepts these credentials.
-	if p.failedWith(OwnCertificate) || p.failedWith(WrongCredentials) && ch.dialer.SASL.Name() == "PLAIN" {
-		p.inconclusive = c.probe(ctx, p.target).failure != nil
-	}
 	return []probe{p}
+}
+
+// ownListener returns the node's listener for a channel, or nil if no peer depends on one.
+func (c *checker) ownListener(ch channel) (*listeners.Listener, target) {
+	all := c.Listeners.All()
+	i := slices.IndexFunc(all, func(l *listeners.Listener) bool { return l.Name == ch.listener })
+	if i < 0 || c.Config.Broker().Member.Membership == config.Standby {
+		return nil, target{}
+	}
+	t := target{channel: ch, name: "this node", id: c.self, address: all[i].Advertised.Address()}
+	if listed := settings.Controllers(c.Config.Broker()).Voters[c.self]; ch.toController && listed != "" {
+		t.address, t.source = listed, votersKey
+	}
+	return all[i], t
 }
 
 func (c *checker) checkOwnListener(ctx context.Context, l *listeners.Listener, t target, peers []probe) *Failure {
@@ -69,20 +84,56 @@ func (c *checker) checkOwnListener(ctx context.Context, l *listeners.Listener, t
 			return c.skipListener(t, "the node's own credentials could not be verified: "+err.Error())
 		}
 	}
-	return c.checkOwnPrincipal(ctx, t, principal, len(peers))
+	return c.checkOwnPrincipal(ctx, l, t, principal, peers)
+}
+
+// principalOf returns the principal of a client certificate, if the node's listener identifies clients that way.
+func (ch channel) principalOf(l *listeners.Listener, certificate []byte) (_ auth.Principal, known bool) {
+	parsed, err := x509.ParseCertificate(certificate)
+	if err != nil || !slices.Contains([]string{"required", "requested"},
+		strings.ToLower(ch.settings.Text("ssl.client.auth"))) {
+		return auth.Principal{}, false
+	}
+	user, known := l.CertificateUser(parsed)
+	return auth.Principal{Type: auth.Anonymous.Type, Name: user}, known
+}
+
+// sharesPrincipal reports whether a peer has the given principal on the node's listener. A peer that has not reported
+// its credentials is assumed to connect with the certificate of its own listener.
+func sharesPrincipal(l *listeners.Listener, own auth.Principal, peers []probe) (shared, certain bool) {
+	certain = true
+	for _, p := range peers {
+		principal, known := p.principalOn(l)
+		if !known {
+			certain = false
+			principal, known = p.principalOf(l, p.certificate)
+		}
+		shared = shared || known && principal == own
+	}
+	return shared, certain
+}
+
+func (c *checker) newAuthorizer() *auth.Authorizer {
+	authorizer := auth.NewAuthorizer(auth.Options{Settings: c.ACLs})
+	access.ACLs{Authorizer: authorizer, Settings: c.ACLs, Log: slog.New(slog.DiscardHandler)}.Load(c.Image)
+	return authorizer
+}
+
+func describeDenial(listener string, principal auth.Principal) string {
+	return "listener " + listener + " would deny " + principal.String() + " ClusterAction on the cluster"
 }
 
 // checkOwnPrincipal decides whether it matters that the listener denies the node's principal. Tidemark does not need
-// the permission on its own listeners, so it matters only if a peer has the same principal. That is assumed if too few
-// others are allowed, or if the running node still allows this one.
-func (c *checker) checkOwnPrincipal(ctx context.Context, t target, principal auth.Principal, peers int) *Failure {
+// the permission on its own listeners, so it matters only if a peer has the same principal. Where that is unknown, it
+// is assumed if too few others are allowed, or if the running node still allows this one.
+func (c *checker) checkOwnPrincipal(ctx context.Context, l *listeners.Listener, t target, principal auth.Principal,
+	peers []probe) *Failure {
 	if c.ACLs == nil {
 		return nil
 	}
-	authorizer := auth.NewAuthorizer(auth.Options{Settings: c.ACLs})
-	access.ACLs{Authorizer: authorizer, Settings: c.ACLs, Log: slog.New(slog.DiscardHandler)}.Load(c.Image)
-	denial := "listener " + t.listener + " would deny " + principal.String() + " ClusterAction on the cluster"
-	enough := min(peers, 2) // several peers may share a principal, but a single one is usually the administrator's
+	authorizer, denial := c.newAuthorizer(), describeDenial(t.listener, principal)
+	shared, certain := sharesPrincipal(l, principal, peers)
+	enough := min(len(peers), 2) // several peers may share a principal, but a single one is usually the administrator's
 	switch {
 	case mayUseClusterAction(authorizer, principal):
 		return nil
@@ -90,7 +141,8 @@ func (c *checker) checkOwnPrincipal(ctx context.Context, t target, principal aut
 		return c.skipListener(t, principal.String()+" is not in super.users, and the node has no copy of the ACLs yet")
 	case principal == auth.Anonymous:
 		return failf(NotAuthenticated, "%s, and does not authenticate the other nodes.", denial)
-	case c.countAllowedPrincipals(authorizer) < enough, c.probe(ctx, t).failure == nil:
+	case !shared && certain && c.UpToDate: // checkInbound authorizes each peer
+	case shared, c.countAllowedPrincipals(authorizer) < enough, c.probe(ctx, t).failure == nil:
 		return failf(NotAuthorized, "%s, which the nodes need.", denial)
 	}
 	return failf(OnlyOthersAuthorized, "%s. That works only if no other node has this principal.", denial)

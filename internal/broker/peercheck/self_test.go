@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
+	"tidemark/test/harness/release"
 )
 
 func TestOwnPrincipalOfStoppedNode(t *testing.T) {
@@ -34,9 +35,12 @@ func TestOwnPrincipalOfStoppedNode(t *testing.T) {
 		for name := range strings.FieldsSeq(test.superUsers) {
 			c.ACLs.SuperUsers = append(c.ACLs.SuperUsers, auth.Principal{Type: "User", Name: name})
 		}
-		got := c.checkOwnPrincipal(t.Context(), target{}, auth.Principal{Type: "User", Name: test.user}, test.peers)
+		got := c.checkOwnPrincipal(t.Context(), nil, target{channel: channel{dialer: new(peer.Dialer)}},
+			auth.Principal{Type: "User", Name: test.user}, make([]probe, test.peers))
 		if got == nil || got.Cause != test.want {
 			t.Errorf("%+v: got %+v", test, got)
 		}
 	}
 }
+
+func TestMessagesBetweenNodes(t *testing.T) { release.CheckNewMessages(t, describeDialer) }
