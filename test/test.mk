@@ -127,7 +127,7 @@ part-fuzz:
 
 part-seeds: export TIDEMARK_SCALE ?= 50
 part-seeds:
-	$(GOTEST) -tags synctests -run '^TestRandom(Partial)?Faults$$' ./test/sim
+	$(GOTEST) -tags synctests -run '^Test(Random|RandomPartial|BackupDuring)Faults$$' ./test/sim
 
 part-overlaps: export TIDEMARK_SCALE ?= 84
 part-overlaps:
