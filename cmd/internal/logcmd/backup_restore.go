@@ -160,7 +160,8 @@ func (b *backupRestoreFlags) readBrokers() error {
 	for _, text := range b.brokers {
 		digits, rack, _ := strings.Cut(strings.TrimSpace(text), ":")
 		id, err := strconv.ParseUint(digits, 10, 31)
-		if _, repeated := b.Brokers[int32(id)]; err != nil || repeated || (rack != "") != strings.Contains(b.brokers[0], ":") {
+		_, repeated := b.Brokers[int32(id)]
+		if err != nil || repeated || (rack != "") != strings.Contains(b.brokers[0], ":") {
 			return fmt.Errorf("--brokers %s: list each node id once, as in 1,2,3, or with racks 1:a,2:b,3:c", text)
 		}
 		b.Brokers[int32(id)] = rack

@@ -19,7 +19,8 @@ func TestBackupRestoreCommand(t *testing.T) {
 	}
 	err := errors.Join(source.CreateTopic(t.Context(), "orders", 4, nil), source.CreateTopic(t.Context(), "other", 1, nil),
 		os.MkdirAll("new/lost+found", 0o755), os.Chown("new", uid, -1))
-	if _, text, status := call(t, "backup", "create", "--bootstrap-server", source.Addr(), "b"); err != nil || status != 0 {
+	_, text, status := call(t, "backup", "create", "--bootstrap-server", source.Addr(), "b")
+	if err != nil || status != 0 {
 		t.Fatal(err, text)
 	}
 	const controller = "node.id=9\nprocess.roles=controller\nlisteners=CONTROLLER://localhost:9093\n"

@@ -41,12 +41,20 @@ type Dirs struct {
 	claimed      bool             // Claim has begun
 }
 
+// unfinishedRestore is the directory with which package rescue marks an incomplete restore of a backup. It needs its
+// own check, because a dedicated controller ignores unknown directories.
+const unfinishedRestore = "unfinished_copy_of_tidemark_log_backup"
+
 // Open locks log.dirs and metadata.log.dir, and reads their identity. After an error it holds nothing and has left
 // nothing behind.
 //
 // The error wraps vfs.ErrLocked if another process holds a directory, and is a *RefusedError if the directories are not
 // those of one node.
 func Open(opts Options) (*Dirs, error) {
+	if _, err := opts.Storage.FS.Stat(filepath.Join(opts.MetadataDir, unfinishedRestore)); err == nil {
+		return nil, fmt.Errorf("%s is incomplete: wait for tidemark backup restore to finish, or run it again",
+			opts.MetadataDir)
+	}
 	ds, err := open(opts)
 	if foreign, ok := errors.AsType[*logdir.IdentityError](err); ok {
 		return nil, &RefusedError{Reason: foreign.Error(), Dirs: foreign.Together, Cause: err}

@@ -24,6 +24,7 @@ import (
 	"tidemark/record"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/proc"
+	"tidemark/vfs/faultfs"
 )
 
 // backUp adds a restore point with all records of a stopped node, and returns the options that restore it.
@@ -297,6 +298,23 @@ func TestInterruptedRestoreFromBackup(t *testing.T) {
 			d.copiedTo(b.To).rejectedOr(t, want)
 		}
 	}, func(d disk) { same(t, "restored node", want, d.copiedTo(b.To).view(t)) })
+}
+
+func TestControllerRejectsInterruptedRestore(t *testing.T) {
+	d := newDisk()
+	d.fillOrders(t)
+	b, port := d.backUp(t), proc.FreePorts(t, 1)[0]
+	b.Brokers = map[int32]string{2: ""}
+	failing := d.on(faultfs.Wrap(d.fs, &faultfs.Nth{N: 1, Sticky: true,
+		Match: func(_ faultfs.Op, name string) bool { return strings.Contains(name, kafka.MetadataTopic) }}))
+	_, err := fromBackup(b)(failing, failing.options(t))
+	same(t, "interrupted", true, errors.Is(err, faultfs.ErrInjected))
+	props := d.copiedTo(b.To).clusterProperties(b, port)
+	props["controller.quorum.voters"] = fmt.Sprint("1@127.0.0.1:", port)
+	_, err = broker.Start(t.Context(), broker.Options{Properties: props, FS: d.clone().fs})
+	if err == nil || !strings.Contains(err.Error(), "is incomplete") {
+		t.Fatalf("got error %v", err)
+	}
 }
 
 func TestRestoredNodesMatch(t *testing.T) {
