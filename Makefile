@@ -7,7 +7,7 @@ ARGS      ?=
 BENCH     ?= .
 BENCHFLAGS ?=
 export ONLY ?=
-SIDE_BY_SIDE := $(or $(ONLY),Headline|Growth|LookUps|Remote|Scans|Search|Security|ShareGroup)
+SIDE_BY_SIDE := $(or $(ONLY),Backup|Headline|Growth|LookUps|Remote|Scans|Search|Security|ShareGroup)
 
 # Tests and the binary share compiled packages only if they agree on these. "make lint" runs vet; in tests it would
 # cost nearly as much as compiling them.

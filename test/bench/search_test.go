@@ -48,11 +48,7 @@ func BenchmarkSearch(b *testing.B) {
 	if *searchFlag < searchSegments || *searchFlag > 1900*searchSegments || *roundsFlag < 1 {
 		b.Fatalf("-search-mib must be from %d to %d, and -rounds at least 1", searchSegments, 1900*searchSegments)
 	}
-	about, err := exec.Command("kcat", "-V").Output()
-	version := regexp.MustCompile(`Version (\S+) .*(librdkafka \S+)`).FindSubmatch(about)
-	if version == nil {
-		b.Fatalf("this benchmark needs kcat; kcat -V printed %q (error: %v)", about, err)
-	}
+	baseline := kcatVersion(b)
 	parent, err := workDir(false)
 	s.check(err)
 	b.Cleanup(func() { s.check(os.RemoveAll(parent)) })
@@ -62,8 +58,16 @@ func BenchmarkSearch(b *testing.B) {
 	active := s.searchActive(hosts, parent, size/searchSegments)
 	s.step, s.done = 2, time.Minute
 	rolled, indexCost := s.searchRolled(hosts, parent, size)
-	s.publish("search", fmt.Sprintf("%s\n%s\n%s The baseline is kcat %s with %s.\n", rolled, active, indexCost,
-		version[1], version[2]))
+	s.publish("search", fmt.Sprintf("%s\n%s\n%s The baseline is %s.\n", rolled, active, indexCost, baseline))
+}
+
+func kcatVersion(b *testing.B) string {
+	about, err := exec.Command("kcat", "-V").Output()
+	version := regexp.MustCompile(`Version (\S+) .*(librdkafka \S+)`).FindSubmatch(about)
+	if version == nil {
+		b.Fatalf("this benchmark needs kcat; kcat -V printed %q (error: %v)", about, err)
+	}
+	return fmt.Sprintf("kcat %s with %s", version[1], version[2])
 }
 
 // searchLimit returns a thousandth of a log. A smaller benchmark has no limit, because its matches cost the same.

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestBackupAndRestore follows doc/guides/backup.md.
+// TestBackupAndRestore follows the file-level backup of doc/guides/backup.md.
 func TestBackupAndRestore(t *testing.T) {
 	t.Parallel()
 	binary := releasedBinary(t)

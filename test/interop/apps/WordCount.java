@@ -28,7 +28,7 @@ public final class WordCount {
         p.put(StreamsConfig.consumerPrefix(ConsumerConfig.AUTO_OFFSET_RESET_CONFIG), "earliest");
         p.put(StreamsConfig.producerPrefix(ProducerConfig.TRANSACTION_TIMEOUT_CONFIG), 6000);
         for (String setting : Arrays.copyOfRange(args, 4, args.length)) {
-            p.put(setting.split("=")[0], setting.split("=")[1]);
+            p.put(setting.split("=")[0], setting.split("=", 2)[1]);
         }
         StreamsBuilder builder = new StreamsBuilder();
         KStream<String, String> lines = builder.stream(args[2]);

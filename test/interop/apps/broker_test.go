@@ -10,6 +10,7 @@ package apps
 import (
 	"context"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -28,7 +29,12 @@ import (
 // appBroker is the broker of an application.
 type appBroker struct {
 	*node.Node
-	t *testing.T
+	t       *testing.T
+	options []kgo.Opt // for every client
+}
+
+func (ab *appBroker) Client(t testing.TB, options ...kgo.Opt) *kgo.Client {
+	return ab.Node.Client(t, slices.Concat(ab.options, options)...)
 }
 
 var settings = map[string]string{"group.initial.rebalance.delay.ms": "100", "offsets.topic.num.partitions": "5",
@@ -43,7 +49,7 @@ func startBroker(t *testing.T) *appBroker {
 		n.Kind = node.Kafka{}
 	}
 	n.Start(t)
-	return &appBroker{n, t}
+	return &appBroker{Node: n, t: t}
 }
 
 func (ab *appBroker) killAndRestart() {
