@@ -3,20 +3,14 @@ package backuprun
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
-	"strings"
 	"time"
 
 	"tidemark/cmd/internal/clusterlog"
 	"tidemark/internal/base/parallel"
-	"tidemark/internal/kafka"
 	"tidemark/internal/offline/backup"
-	"tidemark/internal/offline/backup/cut"
-	"tidemark/internal/storage/tier"
 )
 
 // parallelCopies limits the open logs. Their fetches share requests and a fixed amount of memory.
@@ -72,20 +66,6 @@ func (r *run) runPass(ctx context.Context, number int) (*backup.Point, error) {
 	return p.point, nil
 }
 
-// wants excludes the metadata of tiered storage, because remote records are copied like local ones.
-func (r *run) wants(topic string) bool {
-	return topic != tier.MetadataTopic && topic != kafka.MetadataTopic && (kafka.IsInternalTopic(topic) || r.Wanted(topic))
-}
-
-// isMissing reports whether a partition belongs in the backup, but is not open.
-func (p *pass) isMissing(tp kafka.TopicPartition) bool {
-	if tp.Topic == kafka.TransactionsTopic {
-		return int(tp.Partition) >= len(p.coordinators)
-	}
-	t := p.topics[tp.Topic]
-	return p.wants(tp.Topic) && (t == nil || tp.Partition >= t.opened)
-}
-
 func (p *pass) connect() (*clusterlog.Cluster, error) {
 	connect := clusterlog.ConnectQuietly
 	if p.writer == nil {
@@ -100,61 +80,6 @@ func (p *pass) connect() (*clusterlog.Cluster, error) {
 	c.Timeout = min(c.Timeout, p.Timeout)
 	p.clusters, p.admin = append(p.clusters, c), admin{p.ctx, c.Client(), c.Timeout}
 	return c, nil
-}
-
-// open adds the partitions that are not open yet.
-func (p *pass) open() error {
-	c, err := p.connect()
-	if err != nil {
-		return err
-	}
-	if err := p.openBackup(c.ID()); err != nil {
-		return err
-	}
-	var added []*topic
-	names := slices.DeleteFunc(c.Partitions(), func(tp kafka.TopicPartition) bool { return !p.isMissing(tp) })
-	for i, source := range c.Open(names) {
-		tp := names[i]
-		if tp.Topic == kafka.TransactionsTopic {
-			p.coordinators = append(p.coordinators, &coordinator{sourceLog: newSourceLog(tp, source)})
-			continue
-		}
-		t := p.topics[tp.Topic]
-		if t == nil {
-			t = &topic{Topic: backup.Topic{Name: tp.Topic, ID: source.Info().TopicID}}
-			p.topics[tp.Topic], added = t, append(added, t)
-		}
-		if tp.Partition != t.opened || source.Info().TopicID != t.ID {
-			return errTopicsChanged
-		}
-		t.opened++
-		p.partitions = append(p.partitions, p.newPartition(t, newSourceLog(tp, source)))
-	}
-	return p.admin.describeTopics(added)
-}
-
-// checkPatterns fails only if nothing is selected. The deletion of one topic must not stop the backups of the others.
-func (p *pass) checkPatterns() error {
-	names := slices.Collect(maps.Keys(p.topics))
-	unmatched := slices.DeleteFunc(slices.Clone(p.Patterns), func(pattern string) bool {
-		return slices.ContainsFunc(names, func(name string) bool {
-			matches, _ := path.Match(pattern, name)
-			return matches
-		})
-	})
-	what := "no topic that this user may read matches --topic " + strings.Join(unmatched, ",")
-	switch len(unmatched) {
-	case 0:
-	case len(p.Patterns):
-		return errors.New(what)
-	default:
-		p.omit("topic", what)
-	}
-	return nil
-}
-
-func (p *pass) omit(kind, what string) {
-	p.point.Omitted = append(p.point.Omitted, backup.Omission{Kind: kind, What: what})
 }
 
 // sample records the history of the cluster, and then confirms that it came from the current leaders of all partitions.
@@ -178,29 +103,6 @@ func (p *pass) sample() error {
 	return p.readNewDecisions()
 }
 
-// addNewPartitions adds those that were created during the sampling. Any that are created from now on are newer than
-// the cut, so a cluster that keeps creating topics still gets a restore point.
-func (p *pass) addNewPartitions(state clusterState) error {
-	old, coordinators := len(p.partitions), len(p.coordinators)
-	if err := p.open(); err != nil {
-		return err
-	}
-	if len(p.coordinators) > coordinators || state.hasPartition(p.isMissing) {
-		return errTopicsChanged
-	}
-	for _, added := range p.partitions[old:] {
-		if added.prepare(); added.next > 0 {
-			return errTopicsChanged // its start offset or its markers at the time of the cut are unknown
-		}
-		added.history.Observations[0].Offset, added.firstEnd = 0, 0
-	}
-	if err := p.sampler.observe(p, p.partitions[old:]); err != nil {
-		return err
-	}
-	_, err := p.checkLeaders()
-	return err
-}
-
 // checkLeaders detects samples from a deposed leader, whose high watermark may be stale.
 func (p *pass) checkLeaders() (clusterState, error) {
 	state, err := p.admin.clusterState()
@@ -217,17 +119,6 @@ func (p *pass) checkLeaders() (clusterState, error) {
 		part.topic.Replicas = state.topicOf(part.sourceLog).replicas
 	}
 	return state, changed.err()
-}
-
-func (p *pass) dropDeleted(state clusterState) {
-	p.partitions = slices.DeleteFunc(p.partitions, func(part *partition) bool {
-		if state.topicOf(part.sourceLog) != nil {
-			return false
-		}
-		p.deleted = append(p.deleted, part)
-		delete(p.topics, part.name.Topic)
-		return true
-	})
 }
 
 func (p *pass) copyPartitions() {
@@ -272,47 +163,4 @@ func (p *pass) err() error {
 		}
 	}
 	return failed.err()
-}
-
-func (p *pass) completePoint() error {
-	slices.SortFunc(p.partitions, func(a, b *partition) int { return a.name.Compare(b.name) })
-	history := cut.History{Samples: p.sampler.samples}
-	for _, part := range p.partitions {
-		history.Logs = append(history.Logs, &part.history)
-	}
-	found := history.Find()
-	if found == nil {
-		p.failedCuts++
-		return errNoCut
-	}
-	for i, part := range p.partitions {
-		at := found.Partitions[i]
-		stored := &backup.Partition{Start: min(part.start, at.End), End: at.End, PlainEnd: at.End,
-			LeaderEpoch: part.source.LeaderEpoch(), Commit: at.Commit}
-		if kafka.IsInternalTopic(part.name.Topic) {
-			stored.PlainEnd = max(at.Before, stored.Start)
-		}
-		if part.topic.Partitions = append(part.topic.Partitions, stored); part.name.Partition == 0 {
-			p.point.Topics = append(p.point.Topics, &part.topic.Topic)
-		}
-	}
-	p.point.TimeMs, p.point.ClusterID = p.sampler.times[found.Instant].UnixMilli(), p.clusterID
-	p.point.TransactionOffsets = p.transactionOffsets
-	return p.omitDeleted(found.Instant)
-}
-
-// omitDeleted names the topics that may have had records at the instant. Another pass is better, but may never succeed
-// in a cluster that keeps deleting topics.
-func (p *pass) omitDeleted(instant int) error {
-	var names []string
-	for _, part := range p.deleted {
-		if (part.sampleErr == nil || part.failedAfter >= instant) && !slices.Contains(names, part.name.Topic) {
-			names = append(names, part.name.Topic)
-			p.omit("topic", "topic "+part.name.Topic+" was deleted during the backup")
-		}
-	}
-	if len(names) > 0 && p.number <= usualPasses {
-		return errTopicsChanged
-	}
-	return nil
 }
