@@ -131,7 +131,8 @@ func (p *partition) appendUpTo(end int64, progress func(offsets int64)) (valid b
 		return true, err
 	}
 	from, seen := p.next, coverage{next: p.next}
-	mayHaveGaps := func() bool { return from <= p.start || p.isRecent(state) }
+	// A copy that a point uses never gets a gap, even if it is empty, because the next run would trust it after a kill.
+	mayHaveGaps := func() bool { return from <= p.start && !state.InPoint || p.isRecent(state) }
 	err = p.pass.read(p.sourceLog, from, end, func(batches []byte) error {
 		if err := seen.add(batches, p.noteMarker); err != nil {
 			return err

@@ -2,6 +2,7 @@ package backuprun
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -22,16 +23,22 @@ func (p *pass) needsFollowing(topic string) bool {
 	return p.overtaken[topic] > 1 || p.number > 1 && strings.HasSuffix(topic, "-repartition")
 }
 
-// follow copies such topics continuously. It returns when they have caught up. Stopping them includes a last update.
+// partitionsToFollow prefers the topics that have failed most often, so that idle ones do not use up the limit.
+func (p *pass) partitionsToFollow() []*partition {
+	wanted := slices.DeleteFunc(slices.Clone(p.partitions), func(part *partition) bool {
+		return !p.needsFollowing(part.name.Topic)
+	})
+	slices.SortStableFunc(wanted, func(a, b *partition) int {
+		return p.overtaken[b.name.Topic] - p.overtaken[a.name.Topic]
+	})
+	return wanted[:min(len(wanted), maxFollowed)]
+}
+
+// follow copies those partitions continuously. It returns when they have caught up. Stopping includes a last update.
 func (p *pass) follow() (stop func()) {
 	ctx, cancel := context.WithCancel(p.ctx)
 	var caughtUp, running sync.WaitGroup
-	followed := 0
-	for _, part := range p.partitions {
-		if !p.needsFollowing(part.name.Topic) || followed == maxFollowed {
-			continue
-		}
-		followed++
+	for _, part := range p.partitionsToFollow() {
 		caughtUp.Add(1)
 		running.Go(func() {
 			defer part.close()

@@ -115,7 +115,10 @@ func (p *pass) checkLeaders() (clusterState, error) {
 		changed.addPartition(c.name, state.checkLeader(c.sourceLog))
 	}
 	for _, part := range p.partitions {
-		changed.addPartition(part.name, cmp.Or(part.sampleErr, state.checkLeader(part.sourceLog)))
+		// The log of a deposed leader may end before the copy, which would look like a truncation.
+		stale := state.checkLeader(part.sourceLog)
+		part.err = cmp.Or(part.err, stale)
+		changed.addPartition(part.name, cmp.Or(part.sampleErr, stale))
 		part.topic.Replicas = state.topicOf(part.sourceLog).replicas
 	}
 	return state, changed.err()

@@ -9,7 +9,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"sync/atomic"
 	"time"
 
@@ -86,20 +85,36 @@ func Run(ctx context.Context, o Options) (result Result, err error) {
 	return result, errors.Join(err, r.writer.Close())
 }
 
-// catchUpBytes is the size from which a pass counts as progress, provided that it is much smaller than all before it.
-const catchUpBytes = 16 << 20
+// backlog tells whether the passes of a run are catching up with the cluster.
+type backlog struct {
+	largePasses int
+	last        int64 // the bytes of the last pass that counted as progress
+}
+
+const largePassBytes = 16 << 20
+
+// isProgress records the size of a pass. The first large ones always count, because a partition may have been offline
+// or may need a new copy. Later ones must shrink, or a run that cannot succeed in a busy cluster would never end.
+func (b *backlog) isProgress(bytes int64) bool {
+	if bytes < largePassBytes || b.largePasses > usualPasses && bytes >= b.last/2 {
+		return false
+	}
+	b.largePasses, b.last = b.largePasses+1, bytes
+	return true
+}
 
 func (r *run) addPoint(ctx context.Context) (_ *backup.Point, passes int, _ error) {
 	var deadline time.Time
 	var noted string
-	for number, smallest := 1, int64(math.MaxInt64); ; number++ {
+	var copied backlog
+	for number := 1; ; number++ {
 		before := r.fetched.Load()
 		point, err := r.runPass(ctx, number)
 		if !isTemporary(err) {
 			return point, number, err
 		}
-		if size := r.fetched.Load() - before; number == 1 || catchUpBytes <= size && size < smallest/2 {
-			deadline, smallest = time.Now().Add(r.Timeout), size
+		if copied.isProgress(r.fetched.Load()-before) || number == 1 {
+			deadline = time.Now().Add(r.Timeout)
 		}
 		if time.Now().After(deadline) {
 			return nil, number, fmt.Errorf("gave up after %s (--timeout): %w", r.Timeout, err)
