@@ -39,7 +39,7 @@ func TestProductionJourney(t *testing.T) {
 	for _, section := range strings.Split(j.page(checklist), "\n## ")[1:] {
 		heading, text, _ := strings.Cut(section, "\n")
 		switch _, title, _ := strings.Cut(heading, ". "); title {
-		case "Size three machines", "Prepare for a disaster": // advice without commands
+		case "Size three machines": // advice without commands
 		case "Create a secure cluster":
 			j.createCluster()
 		case "Choose the durability and retention", "Open the admin port":
@@ -52,16 +52,16 @@ func TestProductionJourney(t *testing.T) {
 			j.checkClientTimeouts(text)
 		case "Practice the operations":
 			j.practice(text)
+		case "Prepare for a disaster":
+			j.backUp()
+			j.restoreBackup()
 		default:
 			t.Fatalf("the test does not know the step %q", heading)
 		}
 	}
 	j.checkAccessControl("kafka1:9092")
 	j.load.finish(j.machine, "kafka1:9092")
-	j.stopCluster()
-	for _, m := range j.voters {
-		m.run("tidemark log verify --fail-on error /var/lib/tidemark")
-	}
+	j.stopAndVerify()
 }
 
 func (j *journey) createCluster() {
