@@ -17,6 +17,7 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/base/await"
 	"tidemark/internal/offline/backup"
+	"tidemark/vfs"
 )
 
 // Options describe a run.
@@ -76,10 +77,16 @@ func Run(ctx context.Context, o Options) (result Result, err error) {
 	if result.Point, result.Passes, err = r.addPoint(ctx); r.writer == nil {
 		return result, err
 	}
-	if err == nil {
-		if result.Expired, err = r.writer.Expire(r.keptSince()); err != nil {
-			err = fmt.Errorf("remove the expired restore points: %w", err)
+	switch {
+	case err == nil:
+		result.Expired, err = r.expire()
+	case vfs.IsFull(err): // without expiry, every later run would fail too
+		var failed error
+		advice := "add space, or run the backup with a shorter --keep"
+		if result.Expired, failed = r.expire(); result.Expired > 0 {
+			advice = "the expired restore points were removed, so run the backup again"
 		}
+		err = errors.Join(fmt.Errorf("%w; %s", err, advice), failed)
 	}
 	result.FetchedBytes, result.Damage = r.fetched.Load(), r.writer.Damage()
 	return result, errors.Join(err, r.writer.Close())
@@ -134,6 +141,15 @@ const usualPasses = 2
 
 func (r *run) note(format string, args ...any) {
 	fmt.Fprintf(r.Env.Stderr, "note: "+format+"\n", args...)
+}
+
+func (r *run) expire() (points int, err error) {
+	if points, err = r.writer.Expire(r.keptSince()); errors.Is(err, vfs.ErrLocked) {
+		r.note("another command is reading the backup, so a later run will remove the expired restore points")
+	} else if err != nil {
+		return points, fmt.Errorf("remove the expired restore points: %w", err)
+	}
+	return points, nil
 }
 
 // keptSince returns the zero time if everything is kept.

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -107,6 +108,19 @@ func TestDamagedManifest(t *testing.T) {
 	must(upTo(5, 0, 32).on(d))
 	check(mem.FlipBit(d.Manifest(2), 80, 0))
 	wantPoints(t, d, []int{1, 2, 4, 5})
+}
+
+func TestLostManifestIsReported(t *testing.T) {
+	for lost := 1; lost <= 3; lost++ {
+		d, mem := inMemory(upTo(1, 0, 10), upTo(2, 0, 20), upTo(3, 0, 30))
+		check(mem.Remove(d.Manifest(lost)))
+		others := slices.Delete([]int{1, 2, 3}, lost-1, lost)
+		wantPoints(t, d, others, lost)
+		if o := must(upTo(4, 0, 32).on(d)); o.damage != d.Manifest(lost)+" is missing" {
+			t.Fatalf("%+v", o)
+		}
+		wantPoints(t, d, append(others, 4))
+	}
 }
 
 func TestManifestChecks(t *testing.T) {
@@ -264,7 +278,9 @@ func TestReadersDuringLaterRuns(t *testing.T) {
 	d := onDisk(t, history[0])
 	first, second, logs := must(d.Lock()), must(d.Lock()), must(d.Logs(must(d.Read(1))))
 	for _, r := range history[1:] {
-		must(r.on(d))
+		if o, err := r.on(d); o.point == 0 || errors.Is(err, vfs.ErrLocked) != (r.hour > r.keep) {
+			t.Fatalf("%+v, %v", o, err)
+		}
 		check(compareLogs(logs))
 	}
 	check(errors.Join(first.Close(), second.Close()))
@@ -274,11 +290,17 @@ func TestReadersDuringLaterRuns(t *testing.T) {
 
 func TestFilesArePrivate(t *testing.T) {
 	defer syscall.Umask(syscall.Umask(0))
-	check(filepath.Walk(onDisk(t, history...).Path, func(name string, info fs.FileInfo, err error) error {
-		if err == nil && info.Mode()&0o077 != 0 {
-			t.Errorf("%s has the mode %v", name, info.Mode())
+	d, uid := onDisk(t), cmp.Or(os.Getuid(), 1234) // root writes to another user's directory
+	check(os.Chown(d.Path, uid, -1))
+	for _, r := range history {
+		must(r.on(d))
+	}
+	check(filepath.Walk(d.Path, func(name string, info fs.FileInfo, err error) error {
+		check(err)
+		if got := int(info.Sys().(*syscall.Stat_t).Uid); got != uid || info.Mode()&0o077 != 0 {
+			t.Errorf("%s has the owner %d and the mode %v", name, got, info.Mode())
 		}
-		return err
+		return nil
 	}))
 }
 

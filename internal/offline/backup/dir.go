@@ -31,6 +31,7 @@ const (
 type identity struct {
 	ClusterID string `json:"clusterId"`
 	LastPoint int    `json:"lastPoint"` // keeps the number from being reused if its manifest is lost
+	Points    []int  `json:"points"`    // distinguishes a lost manifest from an expired one
 }
 
 // Dir is a backup directory.
@@ -82,8 +83,21 @@ func (d Dir) numbers(dir string, format func(int) string) (all []int, _ error) {
 
 var errNoBackup = errors.New("not a backup directory")
 
-// Points returns the numbers of the restore points, oldest first. It fails if the directory is not a backup.
+// Points returns the numbers of the restore points, oldest first, including those whose manifest was lost since the
+// last run. It fails if the directory is not a backup.
 func (d Dir) Points() ([]int, error) {
+	points, err := d.manifests()
+	if err != nil {
+		return nil, err
+	}
+	var id identity
+	if err := readJSON(d.FS, d.path(identityFile), &id); errors.Is(err, ErrNewer) { // a restore works without the file
+		return nil, err
+	}
+	return slices.Compact(slices.Sorted(slices.Values(append(points, id.Points...)))), nil
+}
+
+func (d Dir) manifests() ([]int, error) {
 	if _, err := d.FS.Stat(d.Path); err != nil {
 		return nil, err
 	}

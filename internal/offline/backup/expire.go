@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -13,17 +12,13 @@ import (
 )
 
 // Expire removes the points that a restore to the given time or later does not need, and then the files that only they
-// needed. It follows [Writer.Add]. It does nothing for the zero time, or while a reader holds [Dir.Lock]. If it might
-// remove the last intact point, it adds to [Writer.Damage] instead.
+// needed. It does nothing for the zero time, and works on a full disk. While a reader holds [Dir.Lock], it fails with
+// [vfs.ErrLocked]. If it might remove the last intact point, it adds to [Writer.Damage] instead.
 func (w *Writer) Expire(before time.Time) (points int, _ error) {
 	if before.IsZero() || w.last.Number == 0 {
 		return 0, nil
 	}
-	d := w.dir
-	numbers, err := d.Points()
-	if err != nil {
-		return 0, err
-	}
+	d, numbers := w.dir, w.id.Points
 	at, err := d.locator()
 	if err != nil {
 		return 0, err
@@ -33,13 +28,16 @@ func (w *Writer) Expire(before time.Time) (points int, _ error) {
 		return 0, nil
 	}
 	lock, err := d.flock(syscall.LOCK_EX | syscall.LOCK_NB)
-	if errors.Is(err, vfs.ErrLocked) {
-		return 0, nil
-	}
 	if err != nil {
 		return 0, err
 	}
 	defer lock.Close()
+	// The list changes first if there is space, so that an interruption does not make expired points look lost.
+	w.id.Points = numbers[slices.Index(numbers, oldest.Number):]
+	unsaved := w.saveIdentity()
+	if unsaved != nil && !vfs.IsFull(unsaved) {
+		return 0, unsaved
+	}
 	for ; numbers[points] < oldest.Number; points++ {
 		if err := d.FS.Remove(d.Manifest(numbers[points])); err != nil {
 			return points, err
@@ -48,7 +46,10 @@ func (w *Writer) Expire(before time.Time) (points int, _ error) {
 	if err := d.FS.SyncDir(d.path(pointsDir)); err != nil {
 		return points, err
 	}
-	return points, at.removeFilesBefore(oldest)
+	if err := at.removeFilesBefore(oldest); err != nil || unsaved == nil {
+		return points, err
+	}
+	return points, w.saveIdentity()
 }
 
 // oldestToKeep returns the last of the leading points that were taken up to a time, or nil.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io/fs"
 
 	"tidemark/internal/config"
 	"tidemark/internal/kafka"
@@ -89,6 +90,9 @@ func (d Dir) Read(n int) (*Point, error) {
 	var m manifest
 	name := d.Manifest(n)
 	err := readJSON(d.FS, name, &m)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%s is missing", name)
+	}
 	if err != nil {
 		return nil, err
 	}

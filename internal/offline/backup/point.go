@@ -1,6 +1,6 @@
 // Package backup reads and writes the directory of "tidemark backup".
 //
-//	tidemark.backup       the cluster id and the number of the last point
+//	tidemark.backup       the cluster id and the numbers of the points
 //	orders-0/             a copy of a partition, in Kafka's format; batches are only ever appended
 //	points/N.json         the manifest of restore point N, written last and atomically
 //	retired/N/orders-0/   a copy that could not be continued after point N

@@ -36,7 +36,7 @@ type locator struct {
 }
 
 func (d Dir) locator() (*locator, error) {
-	points, err := d.Points()
+	points, err := d.manifests()
 	if err != nil {
 		return nil, err
 	}

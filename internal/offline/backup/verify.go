@@ -55,17 +55,12 @@ func (d Dir) Verify(ctx context.Context, progress func(bytes int64)) (*Report, e
 	}
 	defer lock.Close()
 	v := newVerifier(ctx, progress)
-	var id identity
-	unreadable := readJSON(d.FS, d.path(identityFile), &id) // first, because a writer updates it after the manifest
 	points, err := d.Points()
-	if err != nil || errors.Is(unreadable, ErrNewer) {
-		return nil, cmp.Or(err, unreadable)
+	if err != nil {
+		return nil, err
 	}
-	if unreadable != nil {
-		v.note(d.path(identityFile), unreadable)
-	}
-	if id.LastPoint > slices.Max(append(points, 0)) {
-		points = append(points, id.LastPoint)
+	if err := readJSON(d.FS, d.path(identityFile), new(identity)); err != nil {
+		v.note(d.path(identityFile), err)
 	}
 	at, err := d.locator()
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"tidemark/internal/kafka"
+	"tidemark/internal/offline/owner"
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
@@ -36,7 +37,11 @@ type Writer struct {
 
 // OpenWriter creates or continues the backup of a cluster, and retires the copies that are known to be damaged.
 func (d Dir) OpenWriter(clusterID string, clock func() time.Time) (*Writer, error) {
-	d.FS = privateFS{d.FS}
+	if err := d.makeDir(d.Path); err != nil {
+		return nil, err
+	}
+	// A run as root must leave the backup usable for its owner. Other users cannot change owners, and need not.
+	d.FS = privateFS{owner.Preserve(d.FS, func(error) {})}
 	if err := d.prepare(); err != nil {
 		return nil, err
 	}
@@ -58,12 +63,9 @@ func (d Dir) OpenWriter(clusterID string, clock func() time.Time) (*Writer, erro
 	return w, nil
 }
 
-// prepare creates a private directory with a lock file. It does not change a directory that has other contents.
+// prepare makes the directory private and creates the lock file, unless the directory has other contents.
 func (d Dir) prepare() error {
-	if err := d.makeDir(d.Path); err != nil {
-		return err
-	}
-	_, err := d.Points()
+	_, err := d.manifests()
 	if errors.Is(err, errNoBackup) {
 		var names []string
 		names, err = d.list(d.Path)
@@ -116,9 +118,12 @@ func (w *Writer) identify(clusterID string) error {
 	if err != nil {
 		return err
 	}
-	if w.id.LastPoint > 0 && !slices.Contains(points, w.id.LastPoint) {
-		w.report("%s is missing", d.Manifest(w.id.LastPoint))
+	for _, n := range w.id.Points {
+		if _, found := slices.BinarySearch(points, n); !found {
+			w.report("%s is missing", d.Manifest(n))
+		}
 	}
+	w.id.Points = points
 	for _, n := range slices.Backward(points) {
 		p, err := d.Read(n)
 		if errors.Is(err, ErrNewer) {
@@ -135,7 +140,7 @@ func (w *Writer) identify(clusterID string) error {
 			w.id.ClusterID, clusterID)
 	}
 	if unreadable != nil {
-		if err := writeJSON(d.FS, d.path(identityFile), w.id); err != nil {
+		if err := w.saveIdentity(); err != nil {
 			return err
 		}
 	}
@@ -240,9 +245,11 @@ func (w *Writer) Add(p *Point) error {
 	for c, part := range used {
 		c.setPoint(part)
 	}
-	w.last, w.id.LastPoint = p, p.Number
-	return writeJSON(w.dir.FS, w.dir.path(identityFile), w.id)
+	w.last, w.id.LastPoint, w.id.Points = p, p.Number, append(w.id.Points, p.Number)
+	return w.saveIdentity()
 }
+
+func (w *Writer) saveIdentity() error { return writeJSON(w.dir.FS, w.dir.path(identityFile), w.id) }
 
 // retire moves the directory of a copy to where the existing points look for it. If none of them can need it, it goes
 // to retired/0 and is deleted there, so that a crash cannot leave a part of it in place.
