@@ -15,6 +15,7 @@ import (
 	"tidemark/internal/broker/ownership"
 	"tidemark/internal/config"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logdir"
 	"tidemark/vfs"
 )
 
@@ -34,6 +35,8 @@ func startAdvice(err error, readOnly bool, dirs []string) string {
 	case errors.As(err, new(*ownership.RefusedError)): // it already includes advice
 	case errors.As(err, &locked) && namedTwice(dirs):
 		return "log.dirs lists this directory twice, perhaps through a symbolic link: remove one entry"
+	case errors.As(err, &locked) && logdir.IsBackup(vfs.OS(), filepath.Dir(locked.Name)):
+		return "tidemark backup create is writing to this backup: wait for it to finish"
 	case errors.As(err, &locked) && readOnly:
 		return fmt.Sprintf("another broker is using this directory (process %d): stop it, or serve a copy", locked.PID)
 	case errors.As(err, &locked) && locked.PID != 0:

@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/broker"
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/backup"
+	"tidemark/internal/offline/verify"
 	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -67,6 +68,19 @@ func TestToolsAndBrokersDoNotChangeABackup(t *testing.T) {
 	}
 	if brokertest.TreeHash(t, dir) != before {
 		t.Error("the backup has changed")
+	}
+}
+
+func TestUnfinishedRestoreIsRecognized(t *testing.T) {
+	dir := t.TempDir()
+	must.Succeed(t, os.CopyFS(dir, os.DirFS("../../../test/golden/data/06-transactions/dir")),
+		os.Mkdir(filepath.Join(dir, verify.UnfinishedPrefix+"backup"), 0o700))
+	mustWrite(t, filepath.Join(dir, ".lock"), nil)
+	expectOnBackup(t, "log verify", dir, 1, "has not finished")
+	_, err := brokertest.TryStart(t, broker.Options{ReadOnly: []string{dir}, Properties: map[string]string{
+		"listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}})
+	if err == nil || !strings.Contains(err.Error(), "is incomplete") {
+		t.Errorf("a read-only broker: %v", err)
 	}
 }
 

@@ -42,8 +42,17 @@ type Dirs struct {
 }
 
 // unfinishedRestore is the directory with which package rescue marks an incomplete restore of a backup. It needs its
-// own check, because a dedicated controller ignores unknown directories.
+// own check, because a dedicated controller and a read-only broker ignore unknown directories.
 const unfinishedRestore = "unfinished_copy_of_tidemark_log_backup"
+
+func (o Options) rejectUnfinishedRestore(dirs ...string) error {
+	for _, dir := range dirs {
+		if _, err := o.Storage.FS.Stat(filepath.Join(dir, unfinishedRestore)); err == nil {
+			return fmt.Errorf("%s is incomplete: wait for tidemark backup restore to finish, or run it again", dir)
+		}
+	}
+	return nil
+}
 
 // Open locks log.dirs and metadata.log.dir, and reads their identity. After an error it holds nothing and has left
 // nothing behind.
@@ -51,9 +60,8 @@ const unfinishedRestore = "unfinished_copy_of_tidemark_log_backup"
 // The error wraps vfs.ErrLocked if another process holds a directory, and is a *RefusedError if the directories are not
 // those of one node.
 func Open(opts Options) (*Dirs, error) {
-	if _, err := opts.Storage.FS.Stat(filepath.Join(opts.MetadataDir, unfinishedRestore)); err == nil {
-		return nil, fmt.Errorf("%s is incomplete: wait for tidemark backup restore to finish, or run it again",
-			opts.MetadataDir)
+	if err := opts.rejectUnfinishedRestore(opts.MetadataDir); err != nil {
+		return nil, err
 	}
 	ds, err := open(opts)
 	if foreign, ok := errors.AsType[*logdir.IdentityError](err); ok {
@@ -73,8 +81,13 @@ func Open(opts Options) (*Dirs, error) {
 // noEpoch is the broker epoch of a node that has not registered.
 const noEpoch = -1
 
-// OpenReadOnly opens the directories in opts.Storage.ReadOnly, whoever owns them. They are neither checked nor claimed.
-func OpenReadOnly(opts Options) (*Dirs, error) { return open(opts) }
+// OpenReadOnly opens the directories in opts.Storage.ReadOnly, whoever owns them. They are not claimed.
+func OpenReadOnly(opts Options) (*Dirs, error) {
+	if err := opts.rejectUnfinishedRestore(opts.Storage.Dirs...); err != nil {
+		return nil, err
+	}
+	return open(opts)
+}
 
 func open(opts Options) (*Dirs, error) {
 	metaDir, err := filepath.Abs(opts.MetadataDir)

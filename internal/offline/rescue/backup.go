@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"sort"
 	"time"
 
 	"tidemark/internal/config"
@@ -52,7 +51,6 @@ type backupRestore struct {
 	*planRunner
 	BackupOptions
 	nowMs   int64 // Clock returns the time of the point
-	numbers []int // of all points
 	point   *backup.Point
 	topics  []*backupTopic
 	byName  map[string]*backupTopic
@@ -95,15 +93,16 @@ func FromBackup(ctx context.Context, o Options, b BackupOptions) (*Summary, erro
 }
 
 // choosePoint skips an unreadable point only if an earlier one shows that it is too late.
-func (r *backupRestore) choosePoint() (err error) {
-	if r.numbers, err = r.From.Points(); err != nil || len(r.numbers) == 0 {
+func (r *backupRestore) choosePoint() error {
+	numbers, err := r.From.Points()
+	if err != nil || len(numbers) == 0 {
 		return cmp.Or(err, fmt.Errorf("%s has no restore point", r.From.Path))
 	}
-	if r.Point != 0 && !slices.Contains(r.numbers, r.Point) {
+	if r.Point != 0 && !slices.Contains(numbers, r.Point) {
 		return fmt.Errorf("%s has no restore point %d; tidemark backup list shows its points", r.From.Path, r.Point)
 	}
 	var unreadable, tooLate error
-	for _, n := range slices.Backward(r.numbers) {
+	for _, n := range slices.Backward(numbers) {
 		if n > cmp.Or(r.Point, math.MaxInt) {
 			continue
 		}
@@ -120,27 +119,6 @@ func (r *backupRestore) choosePoint() (err error) {
 		}
 	}
 	return cmp.Or(unreadable, tooLate)
-}
-
-// damaged adds advice to the error from reading a partition. Points share their files, so it searches for an earlier
-// one that the damage does not affect.
-func (r *backupRestore) damaged(tp kafka.TopicPartition, cause error) error {
-	first := sort.Search(slices.Index(r.numbers, r.point.Number), func(i int) bool {
-		p, err := r.From.Read(r.numbers[i])
-		if err != nil {
-			return true
-		}
-		logs, err := r.From.Logs(p)
-		return err != nil || slices.ContainsFunc(logs, func(l backup.Log) bool {
-			return l.Name == tp && l.Read(func([]byte) error { return r.ctx.Err() }) != nil
-		})
-	})
-	advice := "tidemark backup verify shows which points are intact"
-	if first > 0 {
-		advice = fmt.Sprintf("to try an earlier restore point, pass --point %d", r.numbers[first-1])
-	}
-	return cmp.Or(r.ctx.Err(), fmt.Errorf("cannot read %v of restore point %d: %w; %s, and --exclude-topic %s restores "+
-		"the other topics", tp, r.point.Number, cause, advice, tp.Topic))
 }
 
 // checkDestination fails before the backup is read. That can take hours, so planWrites examines the directory again.

@@ -45,7 +45,8 @@ func (r *backupRestore) eachBatch(l *backupLog, visit func(record.Header, []byte
 		return r.ctx.Err()
 	})
 	if err != nil {
-		return r.damaged(l.Name, err)
+		return cmp.Or(r.ctx.Err(), fmt.Errorf("cannot read %v of restore point %d: %w; tidemark backup verify shows which "+
+			"points are intact, and --exclude-topic %s restores the other topics", l.Name, r.point.Number, err, l.Name.Topic))
 	}
 	return nil
 }

@@ -278,9 +278,11 @@ func TestRestoreFromBackupRefusals(t *testing.T) {
 	segments, err := listSegments(d.fs, "/a.backup/orders-0")
 	check(t, err)
 	d.write(t, segments[0].path(".log"), "damaged")
-	all.refuses(t, fromBackup(b), "--point 3")
+	all.refuses(t, fromBackup(b), "backup verify shows which points are intact")
 	d.write(t, b.From.Manifest(4), "damaged")
 	all.refuses(t, fromBackup(b), "--point 3")
+	check(t, d.fs.Remove(b.From.Manifest(4)))
+	all.refuses(t, fromBackup(b), "is missing; to try an earlier restore point, pass --point 3")
 	b.TimeMs = new(int64(1))
 	all.refuses(t, fromBackup(b), "later than --time")
 

@@ -11,14 +11,11 @@ import (
 	"tidemark/internal/offline/owner"
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/repair"
+	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
-
-// unfinishedPrefix begins the name of the directory that marks an incomplete copy; the command's name follows. Brokers
-// refuse to start on a directory that is not named like a partition.
-const unfinishedPrefix = "unfinished_copy_of_tidemark_log_"
 
 // destination is the output directory for a copy of a node. Several log directories go to its subdirectories 1, 2 and
 // so on.
@@ -34,7 +31,7 @@ type destination struct {
 // planDestination plans the first step of a command that copies log directories to root.
 func (p *planRunner) planDestination(command string, sources []*logDir, root string) (*destination, error) {
 	d := &destination{planRunner: p, sources: sources, root: filepath.Clean(root),
-		marker: unfinishedPrefix + strings.ReplaceAll(command, "-", "_")}
+		marker: verify.UnfinishedPrefix + strings.ReplaceAll(command, "-", "_")}
 	return d, d.prepare()
 }
 

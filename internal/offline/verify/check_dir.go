@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"strings"
 
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
@@ -89,6 +90,10 @@ func (s *dirState) ofNode(fsys vfs.FS) bool {
 
 const notStarted = "the broker does not start"
 
+// UnfinishedPrefix begins the name of the directory that marks an incomplete copy; the command's name follows. Brokers
+// refuse to start on a directory that is not named like a partition.
+const UnfinishedPrefix = "unfinished_copy_of_tidemark_log_"
+
 // checkNames reports directories that are not named like a partition, because Kafka refuses to start if it finds one.
 func (c *dirCheck) checkNames() error {
 	entries, err := c.fs.ReadDir(c.target.Dir)
@@ -102,8 +107,11 @@ func (c *dirCheck) checkNames() error {
 		if directory, _ := isDir(c.fs, c.target.Dir, e); !directory {
 			continue
 		}
-		c.add(Error, FolderName, e.Name(), -1, "invalid directory name: it is not named like a partition (TOPIC-N)",
-			"the broker does not start with this log directory", "none: move it away")
+		what, repair := "invalid directory name: it is not named like a partition (TOPIC-N)", "none: move it away"
+		if strings.HasPrefix(e.Name(), UnfinishedPrefix) {
+			what, repair = "the restore or copy that writes this log directory has not finished", "none: run it again"
+		}
+		c.add(Error, FolderName, e.Name(), -1, what, "the broker does not start with this log directory", repair)
 	}
 	return c.checkBatches(layout.BootstrapFile)
 }
