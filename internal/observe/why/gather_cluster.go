@@ -61,7 +61,7 @@ func (g *gatherer) askBrokers(ctx context.Context, d *noderpc.Mux) {
 // logsRequests builds a request for each broker with the consumer positions in its own replicas. The time limit leaves
 // room for the responses to arrive.
 func (g *gatherer) logsRequests(ctx context.Context, asked []int32) map[int32]logsRequest {
-	common := logsRequest{Question: g.q, GroupTopics: g.groupTopics, Asked: asked}
+	common := logsRequest{Question: g.q, GroupTopics: g.groupTopics, Asked: asked, WithInternal: true}
 	if deadline, ok := ctx.Deadline(); ok {
 		common.Reading = max(deadline.Sub(time.UnixMilli(g.nowMs))*2/3, time.Millisecond)
 	}
