@@ -133,8 +133,7 @@ func TestBackupFromDeposedLeader(t *testing.T) {
 		if err != nil || stale.Topics[0].Partitions[0].Leader != leader.ID {
 			t.Fatalf("%v does not claim to lead: %+v, %v", leader, stale, err)
 		}
-		f.Logf(t, "through the deposed leader: %v", f.create(leader))
-		must.Succeed(t, f.create(f.Broker(1)))
+		must.Succeed(t, f.create(leader), f.create(f.Broker(1)))
 		f.recover()
 		f.checkPoints()
 	})

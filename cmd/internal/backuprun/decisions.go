@@ -82,6 +82,20 @@ func (p *pass) readNewDecisions() error {
 	return err
 }
 
+// stuckTransaction describes a decision that was pending throughout the pass, which rules out every cut.
+func (p *pass) stuckTransaction() error {
+	for _, part := range p.partitions {
+		for producer, decisions := range part.history.Decisions {
+			if d := decisions[0]; d.Complete == cut.Incomplete && d.Prepare < p.coordinators[d.Coordinator].firstEnd {
+				return temporaryError{fmt.Errorf("no consistent cut was found: the transaction of producer %d in %v is still "+
+					"waiting for its markers; check that all its partitions have a leader and enough in-sync replicas",
+					producer, part.name)}
+			}
+		}
+	}
+	return nil
+}
+
 // eachCoordinator calls read for each, and then notes where the next pass or run has to start.
 func (p *pass) eachCoordinator(read func(*coordinator) error) error {
 	offsets := make([]backup.EpochOffset, len(p.coordinators))

@@ -23,7 +23,7 @@ var (
 	errOvertaken     error = temporaryError{errors.New("records were deleted or compacted before they were copied")}
 	errTopicsChanged error = temporaryError{errors.New("topics were created or deleted while the offsets were sampled")}
 	errNoCut         error = temporaryError{errors.New("no consistent cut was found: transactions end faster than the " +
-		"brokers respond, or one cannot complete; run the backup closer to the brokers")}
+		"brokers respond; run the backup closer to the brokers")}
 )
 
 const permissions = "Read and DescribeConfigs on the topics, including Kafka's internal ones, " +

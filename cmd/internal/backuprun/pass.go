@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"tidemark/cmd/internal/clusterlog"
+	"tidemark/internal/base/lists"
 	"tidemark/internal/base/parallel"
 	"tidemark/internal/offline/backup"
 )
@@ -73,10 +75,17 @@ func (p *pass) connect() (*clusterlog.Cluster, error) {
 	}
 	ctx, giveUp := context.WithCancel(p.ctx)
 	defer time.AfterFunc(p.Timeout, giveUp).Stop()
-	c, err := connect(ctx, p.Env, maps.Clone(p.Client))
+	// Each pass begins with another broker, because the bootstrap server may have stopped or have stale metadata.
+	settings, first := maps.Clone(p.Client), (p.number-1)%len(p.addresses)
+	settings["bootstrap.servers"] = strings.Join(slices.Concat(p.addresses[first:], p.addresses[:first]), ",")
+	c, err := connect(ctx, p.Env, settings)
 	if err != nil {
-		return nil, fmt.Errorf("connect to %s: %w", p.Client["bootstrap.servers"], err)
+		if err = fmt.Errorf("connect to %s: %w", settings["bootstrap.servers"], err); p.writer != nil {
+			err = clusterError(err)
+		}
+		return nil, err
 	}
+	p.addresses = lists.Distinct(append(p.addresses, c.Addresses()...))
 	c.Timeout = min(c.Timeout, p.Timeout)
 	p.clusters, p.admin = append(p.clusters, c), admin{p.ctx, c.Client(), c.Timeout}
 	return c, nil

@@ -1,6 +1,7 @@
 package backuprun
 
 import (
+	"cmp"
 	"slices"
 
 	"tidemark/internal/kafka"
@@ -17,7 +18,7 @@ func (p *pass) completePoint() error {
 	found := history.Find()
 	if found == nil {
 		p.failedCuts++
-		return errNoCut
+		return cmp.Or(p.stuckTransaction(), errNoCut)
 	}
 	for i, part := range p.partitions {
 		at := found.Partitions[i]

@@ -53,6 +53,7 @@ type run struct {
 	Options
 	writer    *backup.Writer // nil until the cluster id is known
 	clusterID string
+	addresses []string // the bootstrap servers, and then the brokers that they have named
 	began     time.Time
 	limiter   *rate.Limiter
 	fetched   atomic.Int64
@@ -64,7 +65,8 @@ type run struct {
 
 func newRun(o Options) *run {
 	r := &run{Options: o, began: o.Env.Now().Truncate(time.Millisecond),
-		limiter: rate.NewLimiter(rate.Inf, throttleBytes), overtaken: map[string]int{}}
+		limiter: rate.NewLimiter(rate.Inf, throttleBytes), overtaken: map[string]int{},
+		addresses: []string{o.Client["bootstrap.servers"]}}
 	if o.Throttle > 0 {
 		r.limiter.SetLimit(rate.Limit(o.Throttle))
 	}

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -149,6 +150,44 @@ func TestTruncatedLogIsCopiedAgain(t *testing.T) {
 				t.Errorf("got %+v after %+v", second, first)
 			}
 		})
+	}
+}
+
+func TestNewLeaderDuringTheCopyNeedsAnotherPass(t *testing.T) {
+	f := newFixture(t, nil)
+	f.write("a", "x")
+	progress, restart := f.Progress, sync.OnceFunc(func() { must.Succeed(t, f.Restart()) })
+	f.Progress = func(offsets int64) (func(int64), func()) {
+		restart()
+		return progress(offsets)
+	}
+	r := f.backUp()
+	if f.expect(r, "a", "0:x"); r.Passes != 2 {
+		t.Errorf("got %+v", r)
+	}
+}
+
+// The high watermarks of the coordinators stay before the Complete record.
+func TestStuckTransactionIsNamed(t *testing.T) {
+	f := newFixture(t, nil)
+	c := f.client(kgo.TransactionalID("t"))
+	must.Succeed(t, c.BeginTransaction())
+	f.produce(c, "a", "1")
+	ends := must.Value(f.admin.ListEndOffsets(t.Context(), kafka.TransactionsTopic))[kafka.TransactionsTopic]
+	must.Succeed(t, c.EndTransaction(t.Context(), kgo.TryCommit))
+	f.Inject(kmsg.ListOffsets, tidemarktest.Fault{After: true,
+		Hook: func(_ context.Context, r *tidemarktest.Request) kmsg.Response {
+			for _, topic := range r.Response.(*kmsg.ListOffsetsResponse).Topics {
+				for i, p := range topic.Partitions {
+					if topic.Topic == kafka.TransactionsTopic {
+						topic.Partitions[i].Offset = min(p.Offset, ends[p.Partition].Offset+1)
+					}
+				}
+			}
+			return r.Response
+		}})
+	if err := f.onePass(); !strings.Contains(fmt.Sprint(err), "in a-0 is still waiting for its markers") {
+		t.Error(err)
 	}
 }
 

@@ -105,6 +105,9 @@ func connect(ctx context.Context, env *cli.Env, settings cli.Properties,
 // ID returns the cluster id.
 func (c *Cluster) ID() string { return c.metadata.clusterID }
 
+// Addresses returns those of the brokers that were up at the time of [Connect].
+func (c *Cluster) Addresses() []string { return c.metadata.addresses }
+
 // Client returns the underlying client, which makes a single attempt for each request.
 func (c *Cluster) Client() *kgo.Client { return c.admin.Client() }
 

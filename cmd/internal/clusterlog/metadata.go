@@ -2,6 +2,8 @@ package clusterlog
 
 import (
 	"context"
+	"net"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -29,6 +31,7 @@ const (
 type metadata struct {
 	topics     map[string]*topic // the map itself never changes
 	clusterID  string
+	addresses  []string // of the brokers at that time
 	version    int16
 	refreshed  time.Time
 	refreshing chan struct{} // closed when the refresh ends; nil if there is none
@@ -50,6 +53,9 @@ func newMetadata(response *kmsg.MetadataResponse) metadata {
 	m := metadata{topics: map[string]*topic{}, clusterID: cli.OrNull(response.ClusterID), version: response.Version}
 	for _, t := range response.Topics {
 		m.topics[cli.OrNull(t.Topic)] = &topic{id: t.TopicID, internal: t.IsInternal, leaders: map[int32]leader{}}
+	}
+	for _, b := range response.Brokers {
+		m.addresses = append(m.addresses, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
 	}
 	m.update(response)
 	return m

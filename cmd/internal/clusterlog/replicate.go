@@ -52,11 +52,12 @@ func HighWatermarks(all []*Partition) ([]OffsetResult, error) {
 }
 
 // UpTo returns the partition with another end, which the leader of the same epoch must have reached. It is meant for
-// reads that include open transactions.
+// reads that include open transactions. They fail if the leader changes, because only the epoch of the caller's last
+// batch can prove that a new leader has the same history; see [Partition.HasEpochUpTo].
 func (p *Partition) UpTo(end int64) *Partition {
 	extended, info := p.cluster.newPartitions(p.name)[0], p.Info()
 	info.Stable, info.End = min(info.Stable, end), end
-	extended.current.Store(&snapshot{Info: info, known: true, epoch: p.LeaderEpoch()})
+	extended.current.Store(&snapshot{Info: info, known: true, epoch: p.LeaderEpoch(), onlyInEpoch: true})
 	extended.failure.Store(p.failure.Load())
 	return extended
 }

@@ -18,6 +18,7 @@ var (
 	errUnknownTopic       = errors.New("the topic does not exist, or this user has no permission to see it")
 	errForbidden    error = forbiddenError{}
 	errTruncated          = errors.New("the log was truncated during the read")
+	errNewLeader          = errors.New("the leader changed during the read")
 	// ErrRecreated means that the topic has another id than at the start.
 	ErrRecreated = errors.New("the topic was deleted and created again")
 	// ErrTimeout is added to a failure that was retried without success.

@@ -14,8 +14,9 @@ import (
 // A snapshot holds the offsets that a partition had at one time.
 type snapshot struct {
 	scan.Info
-	known bool  // false if only the topic id is set
-	epoch int32 // the leader epoch of End, or -1
+	known       bool  // false if only the topic id is set
+	epoch       int32 // the leader epoch of End, or -1
+	onlyInEpoch bool  // see Partition.UpTo
 
 	checkedEpoch atomic.Int32          // the last later leader epoch that is known to have all records below End
 	possibleGap  atomic.Pointer[int64] // the lowest offset whose fetch has ended with ErrPossibleGap
@@ -98,6 +99,9 @@ func (s session) startAfter(offset int64) (int64, error) {
 func (s session) checkTruncation(r route) error {
 	if !s.info.known || s.info.epoch < 0 || r.epoch <= max(s.info.epoch, s.info.checkedEpoch.Load()) {
 		return nil
+	}
+	if s.info.onlyInEpoch {
+		return errNewLeader
 	}
 	end, err := r.epochEnds.do(s, r.epoch, s.info.epoch)
 	if errors.Is(err, errUnsupported) {

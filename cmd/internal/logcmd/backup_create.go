@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -58,7 +59,11 @@ func backupCreateCommand(o *options) *cobra.Command {
 	f.StringVar(&b.MetadataDir, "metadata-dir", "", "log `DIR` of a running node, for the SCRAM credentials")
 	f.BoolVar(&b.WithoutCredentials, "without-credentials", false,
 		"exit with 0 even if SCRAM credentials or secret configs are omitted")
-	f.DurationVar(&b.Keep, "keep", 0, "remove the points that no restore within this `DURATION` needs (default: keep all)")
+	f.Func("keep", "remove the points that no restore within this `DURATION` needs, such as 720h or 30d",
+		func(text string) (err error) {
+			b.Keep, err = parseKeep(text)
+			return err
+		})
 	f.DurationVar(&b.Timeout, "timeout", 2*time.Minute, "fail after this `DURATION` without progress")
 	f.Var((*cli.Rate)(&b.Throttle), "throttle", "limit the `RATE` of the copy in bytes per second, such as 50MB")
 	f.StringSliceVar(&o.topics, "topic", nil, "only topics with these `NAMES`; * and ? match as in a shell")
@@ -66,8 +71,8 @@ func backupCreateCommand(o *options) *cobra.Command {
 	noFiles(c, "topic", "exclude-topic", "bootstrap-server", "keep", "timeout", "throttle")
 	c.PreRunE = o.rejectEmpty("topic", "exclude-topic", "metadata-dir")
 	c.RunE = func(_ *cobra.Command, args []string) (err error) {
-		if b.Keep < 0 || b.Timeout <= 0 {
-			return errors.New("--keep and --timeout need a positive duration, such as 720h or 2m")
+		if b.Timeout <= 0 {
+			return errors.New("--timeout needs a positive duration, such as 2m")
 		}
 		if b.Wanted, err = o.backupTopicFilter(*excluded); err != nil {
 			return err
@@ -89,6 +94,19 @@ func backupArgs(c *cobra.Command, args []string) error {
 		return fmt.Errorf("%s: a backup is a local directory; transfer it with a tool such as rclone or restic", args[0])
 	}
 	return nil
+}
+
+func parseKeep(text string) (time.Duration, error) {
+	if digits, ok := strings.CutSuffix(text, "d"); ok {
+		if days, err := strconv.ParseUint(digits, 10, 32); err == nil {
+			text = fmt.Sprint(24*days, "h")
+		}
+	}
+	keep, err := time.ParseDuration(text)
+	if err != nil || keep < 0 {
+		return 0, errors.New("use a duration such as 720h or 30d, or 0 to keep all points")
+	}
+	return keep, nil
 }
 
 func (o *options) backupTopicFilter(excluded []string) (func(topic string) bool, error) {
