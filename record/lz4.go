@@ -201,8 +201,7 @@ func (r *lz4Reader) decodeBlock(left int64) ([]byte, error) {
 			}
 			return block, nil
 		}
-		r.buf = grow(r.buf[:0], min(r.maxBlock, lz4MaxRatio*len(block)+lz4MaxRatio))
-		n, err := lz4.UncompressBlock(block, r.buf)
+		n, err := r.uncompress(block)
 		if err != nil {
 			return nil, err
 		}
@@ -214,6 +213,19 @@ func (r *lz4Reader) decodeBlock(left int64) ([]byte, error) {
 		}
 		if n > 0 {
 			return r.buf[:n], nil
+		}
+	}
+}
+
+// uncompress decodes a block into r.buf, which grows only as needed. A block does not state its size, and Go's clients
+// declare a maximum of 4 MiB even for small batches. The library reports a short buffer like corruption.
+func (r *lz4Reader) uncompress(block []byte) (int, error) {
+	const growth = 4
+	limit := min(r.maxBlock, lz4MaxRatio*len(block)+lz4MaxRatio)
+	for size := max(cap(r.buf), lz4BlockSize, growth*len(block)); ; size *= growth {
+		r.buf = grow(r.buf[:0], min(size, limit))
+		if n, err := lz4.UncompressBlock(block, r.buf); err == nil || size >= limit {
+			return n, err
 		}
 	}
 }
