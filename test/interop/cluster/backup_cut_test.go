@@ -37,7 +37,7 @@ func BenchmarkBackupCut(b *testing.B) {
 	}{{cluster.Go, 1}, {cluster.Go, 3}, {cluster.Java, 1}} {
 		b.Run(fmt.Sprintf("%s-nodes=%d", setup.program, setup.nodes), func(b *testing.B) {
 			c := cluster.Start(b, cluster.Options{Combined: slices.Repeat([]cluster.Program{setup.program}, setup.nodes),
-				Measured: true})
+				Measured: true, Settings: map[string]string{"transaction.state.log.replication.factor": fmt.Sprint(setup.nodes)}})
 			replicas := make([][]int32, cutPartitions)
 			for i := range replicas {
 				for n := range setup.nodes {
