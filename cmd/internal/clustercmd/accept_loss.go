@@ -121,7 +121,7 @@ func (o *lossOptions) run(ctx context.Context, env *cli.Env) error {
 	admin, err := o.newAdmin(&own, out)
 	if err == nil {
 		defer admin.Close()
-		c := &client{admin: admin}
+		c := newClient(admin)
 		err = c.retry(ctx, func(ctx context.Context) error { return o.ask(ctx, c, &r) })
 	}
 	o.print(out, r, err)
