@@ -136,7 +136,8 @@ part-overlaps:
 part-models:
 	TIDEMARK_SCALE=200 $(GOTEST) -tags long -run 'TestSimulation$$|TestPlantedBugs|TestModel' \
 	  ./internal/cluster/metadata/voter ./internal/coordinators/share
-	$(GOTEST) -tags long $(call containing,'trial\.(Fresh)?Seed|rapid\.Check',./internal ./record ./vfs ./test/process)
+	$(GOTEST) -tags long $(call containing,'trial\.(Fresh)?Seed|rapid\.Check',./internal ./record ./vfs ./test/process) \
+	  ./cmd/internal/backuprun
 
 part-histories: export TIDEMARK_SCALE ?= 10
 part-histories:
