@@ -10,7 +10,6 @@ import (
 	"tidemark/internal/broker"
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/backup"
-	"tidemark/internal/offline/verify"
 	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -71,16 +70,19 @@ func TestToolsAndBrokersDoNotChangeABackup(t *testing.T) {
 	}
 }
 
-func TestUnfinishedRestoreIsRecognized(t *testing.T) {
-	dir := t.TempDir()
-	must.Succeed(t, os.CopyFS(dir, os.DirFS("../../../test/golden/data/06-transactions/dir")),
-		os.Mkdir(filepath.Join(dir, verify.UnfinishedPrefix+"backup"), 0o700))
-	mustWrite(t, filepath.Join(dir, ".lock"), nil)
-	expectOnBackup(t, "log verify", dir, 1, "has not finished")
-	_, err := brokertest.TryStart(t, broker.Options{ReadOnly: []string{dir}, Properties: map[string]string{
-		"listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}})
-	if err == nil || !strings.Contains(err.Error(), "is incomplete") {
-		t.Errorf("a read-only broker: %v", err)
+func TestUnfinishedCopyIsRecognized(t *testing.T) {
+	for suffix, command := range map[string]string{"backup": "backup restore", "as_of": "log as-of",
+		"restore": "log restore", "adopt": "log adopt"} {
+		dir := t.TempDir()
+		must.Succeed(t, os.CopyFS(dir, os.DirFS("../../../test/golden/data/06-transactions/dir")),
+			os.Mkdir(filepath.Join(dir, "unfinished_copy_of_tidemark_log_"+suffix), 0o700))
+		mustWrite(t, filepath.Join(dir, ".lock"), nil)
+		expectOnBackup(t, "log verify", dir, 1, "has not finished")
+		_, err := brokertest.TryStart(t, broker.Options{ReadOnly: []string{dir}, Properties: map[string]string{
+			"listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}})
+		if err == nil || !strings.Contains(err.Error(), "unfinished result of tidemark "+command+":") {
+			t.Errorf("a read-only broker after %s: %v", command, err)
+		}
 	}
 }
 

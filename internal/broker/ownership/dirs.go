@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"path/filepath"
 
+	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/logdir"
 	"tidemark/vfs"
 )
@@ -41,14 +42,14 @@ type Dirs struct {
 	claimed      bool             // Claim has begun
 }
 
-// unfinishedRestore is the directory with which package rescue marks an incomplete restore of a backup. It needs its
-// own check, because a dedicated controller and a read-only broker ignore unknown directories.
-const unfinishedRestore = "unfinished_copy_of_tidemark_log_backup"
-
-func (o Options) rejectUnfinishedRestore(dirs ...string) error {
+// rejectUnfinished is needed because a dedicated controller and a read-only broker ignore unknown directories.
+func (o Options) rejectUnfinished(dirs ...string) error {
 	for _, dir := range dirs {
-		if _, err := o.Storage.FS.Stat(filepath.Join(dir, unfinishedRestore)); err == nil {
-			return fmt.Errorf("%s is incomplete: wait for tidemark backup restore to finish, or run it again", dir)
+		entries, _ := o.Storage.FS.ReadDir(dir) // logdir.Open handles a missing or unreadable directory
+		for _, e := range entries {
+			if err := layout.CheckFinished(dir, e.Name()); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -60,7 +61,7 @@ func (o Options) rejectUnfinishedRestore(dirs ...string) error {
 // The error wraps vfs.ErrLocked if another process holds a directory, and is a *RefusedError if the directories are not
 // those of one node.
 func Open(opts Options) (*Dirs, error) {
-	if err := opts.rejectUnfinishedRestore(opts.MetadataDir); err != nil {
+	if err := opts.rejectUnfinished(opts.MetadataDir); err != nil {
 		return nil, err
 	}
 	ds, err := open(opts)
@@ -83,7 +84,7 @@ const noEpoch = -1
 
 // OpenReadOnly opens the directories in opts.Storage.ReadOnly, whoever owns them. They are not claimed.
 func OpenReadOnly(opts Options) (*Dirs, error) {
-	if err := opts.rejectUnfinishedRestore(opts.Storage.Dirs...); err != nil {
+	if err := opts.rejectUnfinished(opts.Storage.Dirs...); err != nil {
 		return nil, err
 	}
 	return open(opts)

@@ -314,7 +314,7 @@ func TestControllerRejectsInterruptedRestore(t *testing.T) {
 	props := d.copiedTo(b.To).clusterProperties(b, port)
 	props["controller.quorum.voters"] = fmt.Sprint("1@127.0.0.1:", port)
 	_, err = broker.Start(t.Context(), broker.Options{Properties: props, FS: d.clone().fs})
-	if err == nil || !strings.Contains(err.Error(), "is incomplete") {
+	if err == nil || !strings.Contains(err.Error(), "unfinished result of tidemark backup restore") {
 		t.Fatalf("got error %v", err)
 	}
 }

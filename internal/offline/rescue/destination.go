@@ -6,12 +6,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 
 	"tidemark/internal/offline/owner"
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/repair"
-	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
@@ -31,7 +29,7 @@ type destination struct {
 // planDestination plans the first step of a command that copies log directories to root.
 func (p *planRunner) planDestination(command string, sources []*logDir, root string) (*destination, error) {
 	d := &destination{planRunner: p, sources: sources, root: filepath.Clean(root),
-		marker: verify.UnfinishedPrefix + strings.ReplaceAll(command, "-", "_")}
+		marker: layout.UnfinishedMarker(command)}
 	return d, d.prepare()
 }
 

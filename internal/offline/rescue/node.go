@@ -6,13 +6,11 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"tidemark/internal/cluster/metadata/metalog"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/rawlog"
-	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
@@ -148,14 +146,12 @@ func (n *node) addPartitionDirs(fsys vfs.FS, d *logDir) error {
 		return err
 	}
 	for _, e := range entries {
+		if err := layout.CheckFinished(d.path, e.Name()); err != nil {
+			return err
+		}
 		name, ok := layout.ParsePartitionDir(e.Name())
 		f := &partitionDir{PartitionDir: name, dir: d, path: d.file(e.Name())}
 		switch isFolder, err := vfs.IsFolder(fsys, d.path, e); {
-		case e.Name() == verify.UnfinishedPrefix+"backup":
-			return fmt.Errorf("%s is the unfinished result of tidemark backup restore: run that command again", d.path)
-		case strings.HasPrefix(e.Name(), verify.UnfinishedPrefix):
-			return fmt.Errorf("%s is the unfinished result of tidemark log %s: run that command again", d.path,
-				strings.ReplaceAll(e.Name()[len(verify.UnfinishedPrefix):], "_", "-"))
 		case e.Name() == replaceMarkerDir:
 			n.replacing = d
 		case ok && err != nil:

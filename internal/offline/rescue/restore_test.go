@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/producerstate"
@@ -21,7 +20,7 @@ func TestInterruptedRestore(t *testing.T) {
 	run := func(d disk, o Options) (*Summary, error) { return Restore(t.Context(), o, to) }
 	interrupt(t, disk{vfs.NewMem(), []string{to.To}, "1"}, run, func(d disk) {
 		entries, _ := d.fs.ReadDir(to.To)
-		_, err := d.fs.Stat(to.To + "/" + verify.UnfinishedPrefix + "restore")
+		_, err := d.fs.Stat(to.To + "/" + layout.UnfinishedMarker("restore"))
 		if err != nil && layout.IsLogDir(entries) {
 			d.verify(t) // nothing keeps a broker out, so it must be complete
 		}

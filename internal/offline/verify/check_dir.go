@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
-	"strings"
 
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
@@ -90,10 +89,6 @@ func (s *dirState) ofNode(fsys vfs.FS) bool {
 
 const notStarted = "the broker does not start"
 
-// UnfinishedPrefix begins the name of the directory that marks an incomplete copy; the command's name follows. Brokers
-// refuse to start on a directory that is not named like a partition.
-const UnfinishedPrefix = "unfinished_copy_of_tidemark_log_"
-
 // checkNames reports directories that are not named like a partition, because Kafka refuses to start if it finds one.
 func (c *dirCheck) checkNames() error {
 	entries, err := c.fs.ReadDir(c.target.Dir)
@@ -108,7 +103,7 @@ func (c *dirCheck) checkNames() error {
 			continue
 		}
 		what, repair := "invalid directory name: it is not named like a partition (TOPIC-N)", "none: move it away"
-		if strings.HasPrefix(e.Name(), UnfinishedPrefix) {
+		if layout.CheckFinished(c.target.Dir, e.Name()) != nil {
 			what, repair = "the restore or copy that writes this log directory has not finished", "none: run it again"
 		}
 		c.add(Error, FolderName, e.Name(), -1, what, "the broker does not start with this log directory", repair)
