@@ -100,8 +100,9 @@ func Run(ctx context.Context, o Options) (results []Result, err error) {
 	if o.ControllerDialer != nil {
 		controllers = c.compareWithQuorum(ctx, controllers, brokers)
 	}
-	copyVoterResponses(controllers, brokers)
-	for _, p := range slices.Concat(controllers, brokers, c.probeSelf(ctx, controllers), c.probeSelf(ctx, brokers)) {
+	clients := c.controllerClients(controllers, brokers)
+	c.skipUnaskedBrokers(clients)
+	for _, p := range slices.Concat(controllers, brokers, c.probeSelf(ctx, clients), c.probeSelf(ctx, brokers)) {
 		result := p.result()
 		if results = append(results, result); result.Status == Rejected && err == nil {
 			err = fmt.Errorf("%w:\n  %s", ErrRejected, result)

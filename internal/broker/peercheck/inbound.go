@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/broker/listeners"
 	"tidemark/internal/cluster/noderpc"
 	"tidemark/internal/cluster/peer"
+	"tidemark/internal/human"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
 )
@@ -105,12 +106,39 @@ func (c *checker) askPeer(ctx context.Context, conn *peer.Conn, p *probe, about 
 	return &response
 }
 
-// copyVoterResponses completes the probes of combined nodes, which serve node RPCs only on their inter-broker listener.
-func copyVoterResponses(controllers, brokers []probe) {
+// controllerClients returns the peers that connect to the node's controller listener: the other controllers, and the
+// brokers that have reported how they do. A combined node reports that on its inter-broker listener.
+func (c *checker) controllerClients(controllers, brokers []probe) []probe {
+	clients := slices.Clone(controllers)
 	for _, b := range brokers {
-		if i := slices.IndexFunc(controllers, func(p probe) bool { return p.id == b.id }); i >= 0 && b.asVoter != nil {
-			controllers[i].inbound = b.asVoter
+		if b.controllerInbound == nil {
+			continue
 		}
+		if i := slices.IndexFunc(clients, func(p probe) bool { return p.id == b.id }); i >= 0 {
+			clients[i].inbound = b.controllerInbound
+		} else {
+			clients = append(clients, probe{target: target{channel: c.controllerChannel(), name: b.name, id: b.id},
+				inbound: b.controllerInbound})
+		}
+	}
+	return clients
+}
+
+// skipUnaskedBrokers names the brokers that may be unable to use the node's controller listener, if that is secured.
+func (c *checker) skipUnaskedBrokers(clients []probe) {
+	l, _ := c.ownListener(c.controllerChannel())
+	if l == nil || l.TLS == nil && l.SASL == nil {
+		return
+	}
+	var unasked []string
+	for b := range c.Image.Brokers() {
+		if b.ID != c.self && !slices.ContainsFunc(clients, func(p probe) bool { return p.id == b.ID && p.inbound != nil }) {
+			unasked = append(unasked, fmt.Sprint("broker ", b.ID))
+		}
+	}
+	if len(unasked) > 0 {
+		c.Skip("whether "+human.List(unasked)+" can connect to listener "+l.Name,
+			"this node could not ask for the truststore and the principal that are configured there")
 	}
 }
 

@@ -26,7 +26,8 @@ type probe struct {
 	certificate  []byte          // of the peer's listener
 	clusterID    string          // set only if the peer runs Tidemark
 	inbound      *dialerResponse // nil if it is unknown how the peer connects to this node
-	asVoter      *dialerResponse // how a broker connects to this node's controller listener
+	// controllerInbound is how a broker connects to this node's controller listener.
+	controllerInbound *dialerResponse
 }
 
 var lacksClusterAction = &Failure{NotAuthorized, "it denies this node's principal ClusterAction on the cluster."}
@@ -60,7 +61,7 @@ func (c *checker) probe(ctx context.Context, t target) probe {
 		}
 		p.inbound = c.askPeer(ctx, conn, &p, t.channel)
 		if !t.toController && c.ControllerDialer != nil {
-			p.asVoter = c.askPeer(ctx, conn, &p, c.controllerTarget(t.id, "", "").channel)
+			p.controllerInbound = c.askPeer(ctx, conn, &p, c.controllerChannel())
 		}
 	}
 	return p

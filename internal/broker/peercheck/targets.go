@@ -37,13 +37,17 @@ type target struct {
 	missing bool   // the peer lacks the listener, and address belongs to another one
 }
 
+func (c *checker) controllerChannel() channel {
+	listener := c.Config.Broker().ControllerListenerNames[0]
+	return channel{true, listener, "sasl.mechanism.controller.protocol", c.Config.OfListener(listener), c.ControllerDialer}
+}
+
 func (c *checker) controllerTarget(id int32, address, source string) target {
-	listener, name := c.Config.Broker().ControllerListenerNames[0], fmt.Sprint("voter ", id)
+	name := fmt.Sprint("voter ", id)
 	if id == unknownID {
 		name = "a controller"
 	}
-	return target{name: name, id: id, address: address, source: source, channel: channel{true, listener,
-		"sasl.mechanism.controller.protocol", c.Config.OfListener(listener), c.ControllerDialer}}
+	return target{name: name, id: id, address: address, source: source, channel: c.controllerChannel()}
 }
 
 // controllerTargets returns the controllers that the node knows without asking another node.
