@@ -27,13 +27,13 @@ The user needs Read and DescribeConfigs on the topics, including Kafka's interna
 Describe and DescribeConfigs on the cluster, and DescribeConfigs on groups. No request returns
 SCRAM credentials, so --metadata-dir reads them from the metadata log of any running node.
 
-A run that fails or is interrupted adds no restore point and damages none. The next run
-continues with what it has copied. If a partition is offline, the others are copied first.
+A run that fails or is interrupted damages no restore point, and the next run continues with
+what it has copied. If a partition is offline, the others are copied first.
 
 With --json, it prints objects of type "warning", and one of type "summary" for a new point.
 
 Exit status: 0 a complete restore point was added; 1 it was added, but it omits something or
-an earlier one is damaged; 2 the command failed.`
+an earlier one is damaged; 2 no point was added, or the expired ones could not be removed.`
 
 // backupSummary is the JSON result of backup create.
 type backupSummary struct {
@@ -159,10 +159,9 @@ func (o *options) createBackup(b backuprun.Options) error {
 	for _, x := range point.Omitted {
 		warn(x.Kind, x.What, !x.Accepted)
 	}
-	summary.Point, summary.TimeMs, summary.Topics = point.Number, point.TimeMs, len(point.Topics)
-	for _, t := range point.Topics {
-		summary.Partitions += len(t.Partitions)
-	}
+	listed := newListedPoint(point)
+	summary.Point, summary.TimeMs = listed.Point, listed.TimeMs
+	summary.Topics, summary.Partitions = listed.Topics, listed.Partitions
 	if o.printBackupSummary(summary, zone); err == nil && summary.Left > 0 {
 		return &cli.Exit{Code: 1}
 	}
