@@ -3,7 +3,6 @@ package backuprun
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -31,21 +30,14 @@ type topic struct {
 var deletionDefaults = map[string]string{"retention.ms": "604800000", "retention.bytes": "-1",
 	"cleanup.policy": "delete", "delete.retention.ms": "86400000", "min.compaction.lag.ms": "0"}
 
-const resourcesPerRequest = 1000
-
 func (a admin) describeConfigs(kind kmsg.ConfigResourceType, names, keys []string,
 	visit func(kmsg.DescribeConfigsResponseResource) error) error {
-	for some := range slices.Chunk(names, resourcesPerRequest) {
-		request := kmsg.NewPtrDescribeConfigsRequest()
-		for _, name := range some {
-			request.Resources = append(request.Resources,
-				kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name, ConfigNames: keys})
-		}
+	for _, request := range cli.DescribeConfigsRequests(kind, names, keys) {
 		response, err := send[*kmsg.DescribeConfigsResponse](a, anyBroker, request)
 		if err != nil {
 			return err
 		}
-		if len(response.Resources) != len(some) {
+		if len(response.Resources) != len(request.Resources) {
 			return clusterError(errors.New("the response to DescribeConfigs is incomplete"))
 		}
 		for _, r := range response.Resources {

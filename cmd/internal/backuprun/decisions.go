@@ -3,6 +3,7 @@ package backuprun
 import (
 	"fmt"
 
+	"tidemark/cmd/internal/cli"
 	"tidemark/internal/base/parallel"
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/kafka"
@@ -87,9 +88,10 @@ func (p *pass) stuckTransaction() error {
 	for _, part := range p.partitions {
 		for producer, decisions := range part.history.Decisions {
 			if d := decisions[0]; d.Complete == cut.Incomplete && d.Prepare < p.coordinators[d.Coordinator].firstEnd {
-				return temporaryError{fmt.Errorf("no consistent cut was found: the transaction of producer %d in %v is still "+
+				return cli.Temporary(fmt.Errorf("no consistent cut was found: the transaction of producer %d in %v is still "+
 					"waiting for its markers; check that all its partitions have a leader and enough in-sync replicas",
-					producer, part.name)}
+					producer, part.name))
+
 			}
 		}
 	}

@@ -11,19 +11,12 @@ import (
 	"tidemark/internal/kafka"
 )
 
-// temporaryError is a failure that another pass may not have.
-type temporaryError struct{ error }
-
-func (e temporaryError) Unwrap() error { return e.error }
-
-func isTemporary(err error) bool { return errors.As(err, new(temporaryError)) }
-
 var (
-	errLeaderChanged error = temporaryError{errors.New("the leader changed while the offsets were sampled")}
-	errOvertaken     error = temporaryError{errors.New("records were deleted or compacted before they were copied")}
-	errTopicsChanged error = temporaryError{errors.New("topics were created or deleted while the offsets were sampled")}
-	errNoCut         error = temporaryError{errors.New("no consistent cut was found: transactions end faster than the " +
-		"brokers respond; run the backup closer to the brokers")}
+	errLeaderChanged = cli.Temporary(errors.New("the leader changed while the offsets were sampled"))
+	errOvertaken     = cli.Temporary(errors.New("records were deleted or compacted before they were copied"))
+	errTopicsChanged = cli.Temporary(errors.New("topics were created or deleted while the offsets were sampled"))
+	errNoCut         = cli.Temporary(errors.New("no consistent cut was found: transactions end faster than the " +
+		"brokers respond; run the backup closer to the brokers"))
 )
 
 const permissions = "Read and DescribeConfigs on the topics, including Kafka's internal ones, " +
@@ -38,7 +31,7 @@ func clusterError(err error) error {
 	case err == nil, errors.Is(err, kerr.CorruptMessage), cli.AuthFailure(err) != nil:
 		return err
 	}
-	return temporaryError{err}
+	return cli.Temporary(err)
 }
 
 // failures collects the reasons why a pass has no restore point. A permanent one hides those that are temporary.
@@ -64,7 +57,7 @@ func severity(err error) int {
 	switch {
 	case errors.Is(err, errOvertaken):
 		return 0
-	case isTemporary(err):
+	case cli.IsTemporary(err):
 		return 1
 	}
 	return 2

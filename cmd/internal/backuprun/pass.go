@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/clusterlog"
 	"tidemark/internal/base/lists"
 	"tidemark/internal/base/parallel"
@@ -51,7 +52,7 @@ func (r *run) runPass(ctx context.Context, number int) (*backup.Point, error) {
 	p.failures.add(p.checkPatterns())
 	p.failures.add(p.admin.checkVisible(p.isMissing))
 	p.failures.add(p.describeCluster())
-	if err := p.failures.err(); err != nil && !isTemporary(err) {
+	if err := p.failures.err(); err != nil && !cli.IsTemporary(err) {
 		return nil, err
 	}
 	p.failures.add(p.sample())

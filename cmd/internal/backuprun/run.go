@@ -119,7 +119,7 @@ func (r *run) addPoint(ctx context.Context) (_ *backup.Point, passes int, _ erro
 	for number := 1; ; number++ {
 		before := r.fetched.Load()
 		point, err := r.runPass(ctx, number)
-		if !isTemporary(err) {
+		if !cli.IsTemporary(err) {
 			return point, number, err
 		}
 		if copied.isProgress(r.fetched.Load()-before) || number == 1 {

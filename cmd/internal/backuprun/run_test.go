@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"tidemark/cmd/internal/cli"
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -242,7 +243,7 @@ func TestUnfinishedCopyOfACompactedLogIsKeptOnlyWhileTombstonesLast(t *testing.T
 			f := newFixture(t, map[string]string{"log.cleanup.policy": "compact"})
 			f.write("a", "x")
 			f.Inject(afterOpen, tidemarktest.Fault{Err: kerr.UnknownServerError, Times: 1})
-			if err := f.onePass(); !isTemporary(err) {
+			if err := f.onePass(); !cli.IsTemporary(err) {
 				t.Fatal(err)
 			}
 			f.Env.Now = func() time.Time { return time.Now().Add(pause) }

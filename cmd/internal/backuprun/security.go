@@ -121,7 +121,7 @@ func (p *pass) readMetadataDir() (*metadata.Image, error) {
 	}
 	err = fmt.Errorf("--metadata-dir %s: %w", p.MetadataDir, err)
 	if p.number <= usualPasses && !errors.Is(err, fs.ErrPermission) { // the node may have replaced files meanwhile
-		return nil, temporaryError{err}
+		return nil, cli.Temporary(err)
 	}
 	return nil, err
 }

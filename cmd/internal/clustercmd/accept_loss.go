@@ -175,7 +175,7 @@ func (o *lossOptions) ask(ctx context.Context, c *client, r *lossResult) (err er
 		r.Status = statusFailed
 		return fmt.Errorf("no response from broker %d: %w; %s", r.Leader, err, checkAgain)
 	default:
-		return temporaryError{fmt.Errorf("no response from broker %d: %w", r.Leader, err)}
+		return cli.Temporary(fmt.Errorf("no response from broker %d: %w", r.Leader, err))
 	}
 	response := raw.(*protocol.AcceptLossResponse)
 	if err := json.Unmarshal(response.Body, &r.LossReport); err != nil {

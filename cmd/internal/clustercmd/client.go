@@ -48,13 +48,6 @@ func (c *client) requestTimeout() time.Duration {
 	return c.admin.AttemptTimeout()
 }
 
-// temporaryError marks an error after which a step is repeated.
-type temporaryError struct{ error }
-
-func (e temporaryError) Unwrap() error { return e.error }
-
-func isTemporary(err error) bool { return errors.As(err, new(temporaryError)) }
-
 // propagationTimeout bounds the wait for a broker to apply a metadata change.
 const propagationTimeout = 10 * time.Second
 
@@ -66,7 +59,7 @@ func awaitMetadata(ctx context.Context, broker int32, timeout time.Duration, sho
 			return err
 		}
 		if time.Now().After(deadline) || !await.Sleep(ctx, cli.Backoff(tries)) {
-			return temporaryError{fmt.Errorf("the metadata of broker %d is out of date", broker)}
+			return cli.Temporary(fmt.Errorf("the metadata of broker %d is out of date", broker))
 		}
 	}
 }
@@ -79,7 +72,7 @@ func (c *client) retry(ctx context.Context, step func(context.Context) error) er
 		if err == nil {
 			err = step(ctx)
 		}
-		if !isTemporary(err) || c.onRetry == nil && time.Now().After(deadline) ||
+		if !cli.IsTemporary(err) || c.onRetry == nil && time.Now().After(deadline) ||
 			!await.Sleep(ctx, cli.Backoff(c.tries)) {
 			return err
 		}
@@ -101,11 +94,11 @@ func (c *client) connect(ctx context.Context) error {
 	response, err := cli.Send[*kmsg.MetadataResponse](ctx, c.admin, "metadata", metadataRequest(nil))
 	switch {
 	case err != nil && cli.AsFailure(err).Class == cli.APIFailure(kerr.RequestTimedOut.Code, nil).Class:
-		return temporaryError{errors.New("no broker responds; tidemark why --bootstrap-server can find the reason")}
+		return cli.Temporary(errors.New("no broker responds; tidemark why --bootstrap-server can find the reason"))
 	case err != nil:
 		return err
 	case response.ControllerID < 0:
-		return temporaryError{errors.New("the cluster has no active controller or no live broker")}
+		return cli.Temporary(errors.New("the cluster has no active controller or no live broker"))
 	}
 	c.contact, c.connected = response.ControllerID, true
 	return nil
@@ -123,7 +116,7 @@ func send[R kmsg.Response](ctx context.Context, c *client, broker int32, request
 	case cli.AuthFailure(err) != nil:
 		return none, fmt.Errorf("broker %d: %w", broker, err)
 	}
-	return none, temporaryError{fmt.Errorf("no response from broker %d: %w", broker, err)}
+	return none, cli.Temporary(fmt.Errorf("no response from broker %d: %w", broker, err))
 }
 
 // responseError converts an error code to an error that names the failed action, or to nil for 0.
@@ -137,7 +130,7 @@ func responseError(action string, code int16, message *string) error {
 	err := fmt.Errorf("cannot %s: %w", action, cli.APIFailure(code, message))
 	switch {
 	case cli.Retriable(code):
-		return temporaryError{err}
+		return cli.Temporary(err)
 	case code == kerr.ClusterAuthorizationFailed.Code || code == kerr.TopicAuthorizationFailed.Code:
 		return fmt.Errorf("cannot %s: permission denied (--help lists the required permissions)", action)
 	}

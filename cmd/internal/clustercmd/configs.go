@@ -53,12 +53,7 @@ func resourceName(kind kmsg.ConfigResourceType, name string) string {
 func (c *client) describeConfigs(ctx context.Context, at int32, kind kmsg.ConfigResourceType, names []string,
 	keys ...string) (map[string]configs, error) {
 	all := map[string]configs{}
-	for chunk := range slices.Chunk(names, maxRequestItems) {
-		request := kmsg.NewPtrDescribeConfigsRequest()
-		for _, name := range chunk {
-			request.Resources = append(request.Resources,
-				kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name, ConfigNames: keys})
-		}
+	for _, request := range cli.DescribeConfigsRequests(kind, names, keys) {
 		response, err := send[*kmsg.DescribeConfigsResponse](ctx, c, at, request)
 		if err != nil {
 			return nil, err

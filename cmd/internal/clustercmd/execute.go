@@ -273,7 +273,7 @@ func (e *execution) start(ctx context.Context, v *view, batch []move, dirs map[d
 		return nil
 	}
 	for to, ids := range dirs {
-		if err := e.chooseDirectory(ctx, to, ids); isTemporary(err) {
+		if err := e.chooseDirectory(ctx, to, ids); cli.IsTemporary(err) {
 			return err
 		} else if err != nil {
 			e.fail(err)

@@ -117,7 +117,7 @@ func TestStaleMetadataIsNotTakenForCancellation(t *testing.T) {
 	v.topicIDs = map[string][16]byte{"a": {1}}
 	e.active = []*activeMove{{move: copyOf("a"), accepted: true, ended: stopwatch{time.Now().Add(-time.Hour)}}}
 	e.contact = 2
-	if err := e.retireEnded(t.Context(), v); !isTemporary(err) || e.failure != nil {
+	if err := e.retireEnded(t.Context(), v); !cli.IsTemporary(err) || e.failure != nil {
 		t.Fatalf("with a stale contact, the error is %v and the failure is %v", err, e.failure)
 	}
 	e.contact = 1

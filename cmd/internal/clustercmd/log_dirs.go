@@ -84,7 +84,7 @@ func (r *runner) pollBrokers(ctx context.Context, live []int32, moves []move) (b
 	for i, err := range errs {
 		if err == nil {
 			brokers = append(brokers, &all[i])
-		} else if !isTemporary(err) {
+		} else if !cli.IsTemporary(err) {
 			return nil, err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/cmd/internal/cli"
 	"tidemark/internal/human"
 )
 
@@ -30,7 +31,7 @@ func (r *runner) findAccess(ctx context.Context) (err error) {
 	if err == nil && r.apply && r.journal.entries(commandEntry, ownerEntry) == nil {
 		granted, err = readConfigs, r.validateJournal(ctx)
 	}
-	if err == nil || isTemporary(err) {
+	if err == nil || cli.IsTemporary(err) {
 		return err
 	}
 	r.access, r.denied = granted, err

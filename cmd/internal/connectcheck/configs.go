@@ -19,18 +19,10 @@ import (
 
 const minInSyncKey = "min.insync.replicas"
 
-// batchSize limits the topics or groups in one request.
-const batchSize = 500
-
 func describeConfigs(ctx context.Context, conn *connection, kind kmsg.ConfigResourceType, names []string,
 	keys ...string,
 ) (all []kmsg.DescribeConfigsResponseResource, _ error) {
-	for batch := range slices.Chunk(names, batchSize) {
-		request := kmsg.NewPtrDescribeConfigsRequest()
-		for _, name := range batch {
-			request.Resources = append(request.Resources,
-				kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name, ConfigNames: keys})
-		}
+	for _, request := range cli.DescribeConfigsRequests(kind, names, keys) {
 		r, err := send[*kmsg.DescribeConfigsResponse](ctx, conn, request)
 		if err != nil {
 			return all, err

@@ -15,6 +15,9 @@ import (
 	"tidemark/internal/observe/survey"
 )
 
+// batchSize limits the groups in one request.
+const batchSize = 500
+
 var errGroupType = errors.New("this type of group can be examined only through the admin port")
 
 // groupReader reads the groups of one coordinator.
