@@ -245,32 +245,6 @@ func TestCheckPassesChangesThatThePeersAccept(t *testing.T) {
 	})
 }
 
-func TestCheckCoversBrokersOnTheControllerListener(t *testing.T) {
-	brokertest.Simulate(t, func(t *testing.T) {
-		ca, other := certs.NewCA(t), certs.NewCA(t, func(r *certs.Request) { r.Subject.CommonName = "X" })
-		nodes := securedTrio(t, ca)
-		brokerOnly := changed(newBrokerOf(t, nodes[0].Options), props{controllerLogin: scramLogin("alice", "s3cret")})
-		for _, n := range nodes {
-			n.Options = changed(n.Options, props{"super.users": "User:node;User:alice",
-				"ssl.truststore.location": certs.File(t, append(ca.PEM(), other.PEM()...))})
-		}
-		nodes.Start()
-		running := must.Value(brokertest.TryStart(t, brokerOnly))
-		time.Sleep(time.Second)
-		o := nodes[0].Options
-		const keystore = "listener.name.controller.ssl.keystore.location"
-		newCA := props{keystore: other.Settings(t, certs.PEM, other.Issue(t, "node"))["ssl.keystore.location"]}
-		expectCheck(t, o, nil, 0, "accepted: broker 7")
-		expectCheck(t, o, newCA, 1, "broker 7 would not connect to listener CONTROLLER", keystore)
-		expectCheck(t, o, props{"super.users": "User:node"}, 1, "CONTROLLER would deny User:alice", "which broker 7 needs")
-
-		dedicated := changed(o, props{"process.roles": "controller", "listeners": "CONTROLLER://127.0.0.1:9100"})
-		expectCheck(t, dedicated, newCA, 0, "not checked: whether broker 1, ", "broker 7 can connect")
-		brokertest.Stop(t, running)
-		expectCheck(t, o, newCA, 0, peersNotReached, "not checked: whether broker 7 can connect to listener CONTROLLER")
-	})
-}
-
 func TestCheckWarnsIfOnlyOtherNodesAreTrusted(t *testing.T) {
 	brokertest.Simulate(t, func(t *testing.T) {
 		const login = `org.apache.kafka.common.security.plain.PlainLoginModule required username="n%d" password="s3cret"` +

@@ -15,9 +15,10 @@ func startNodeRPC(b *baseNode, clusterID string, cluster *quorum.Observer, broke
 	c := b.config()
 	toBrokers := noderpc.Listener{Name: c.InterBrokerListenerName, Dialer: brokers}
 	toControllers := noderpc.Listener{Name: c.ControllerListenerNames[0], Dialer: controllers}
-	peercheck.Serve(b.mux, b.listeners, toBrokers, toControllers)
-	n := noderpc.Connect(noderpc.Options{Mux: b.mux, ClusterID: clusterID, Image: cluster.Image,
-		Voters: cluster.VoterAddresses, Brokers: toBrokers, Controllers: toControllers, Clock: time.Now, Logger: b.log})
+	o := noderpc.Options{Mux: b.mux, ClusterID: clusterID, Image: cluster.Image, Voters: cluster.VoterAddresses,
+		Brokers: toBrokers, Controllers: toControllers, Clock: time.Now, Logger: b.log}
+	peercheck.Serve(o, b.listeners)
+	n := noderpc.Connect(o)
 	b.stops.call(closeWebUI, n.Stop) // a pending long poll would delay the shutdown of the controller's server
 	b.stops.call(closeListeners, n.Close)
 	return n

@@ -8,13 +8,13 @@ import (
 	"errors"
 	"io"
 	"net"
-	"slices"
 	"sync"
 	"time"
 
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/security/keystore"
 	"tidemark/internal/security/sasl"
 )
 
@@ -43,7 +43,7 @@ func (l *Listener) TryHandshake(ctx context.Context, d *peer.Dialer, host string
 		clientErr = tls.Client(client, d.TLS(host)).HandshakeContext(ctx)
 		_, _ = io.Copy(io.Discard, client)
 	})
-	stores := l.certificates.current.Load()
+	stores := l.Stores()
 	_, certificate, err := stores.Handshake(ctx, server)
 	_ = server.Close()
 	running.Wait()
@@ -56,23 +56,42 @@ func (l *Listener) TryHandshake(ctx context.Context, d *peer.Dialer, host string
 	return principal, cmp.Or(err, clientErr)
 }
 
+// Stores returns the current TLS configuration, or nil without TLS.
+func (l *Listener) Stores() *keystore.Server {
+	if l.certificates == nil {
+		return nil
+	}
+	return l.certificates.current.Load()
+}
+
+// Mechanism returns a SASL mechanism by its name, or nil if the listener does not enable it.
+func (l *Listener) Mechanism(name string) sasl.Mechanism {
+	if l.SASL != nil {
+		for _, o := range l.SASL.Offers {
+			if o.Name == name {
+				return o.Mechanism
+			}
+		}
+	}
+	return nil
+}
+
 // CertificateUser returns the user for a client certificate, unless the listener uses SASL or no mapping rule applies.
 func (l *Listener) CertificateUser(c *x509.Certificate) (user string, ok bool) {
 	if l.certificates == nil || l.SASL != nil {
 		return "", false
 	}
-	user, err := l.certificates.current.Load().User(c)
+	user, err := l.Stores().User(c)
 	return user, err == nil
 }
 
 // TryLogin authenticates the dialer of a SASL listener in memory, with the SCRAM users of image. It logs nothing.
 func (l *Listener) TryLogin(ctx context.Context, d *peer.Dialer, address string, image *metadata.Image,
 ) (user string, err error) {
-	i := slices.IndexFunc(l.SASL.Offers, func(o sasl.Offer) bool { return o.Name == d.SASL.Name() })
-	if i < 0 {
+	mechanism := l.Mechanism(d.SASL.Name())
+	if mechanism == nil {
 		return "", ErrMechanismDisabled
 	}
-	mechanism := l.SASL.Offers[i].Mechanism
 	if scram, ok := mechanism.(*sasl.Scram); ok {
 		users := scramUsers{image: func() *metadata.Image { return image }, secret: func() []byte { return nil }}
 		mechanism = users.scram(scram.Mechanism)

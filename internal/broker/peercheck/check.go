@@ -101,8 +101,8 @@ func Run(ctx context.Context, o Options) (results []Result, err error) {
 		controllers = c.compareWithQuorum(ctx, controllers, brokers)
 	}
 	clients := c.controllerClients(controllers, brokers)
-	c.skipUnaskedBrokers(clients)
-	for _, p := range slices.Concat(controllers, brokers, c.probeSelf(ctx, clients), c.probeSelf(ctx, brokers)) {
+	own := slices.Concat(c.probeSelf(ctx, clients), c.checkUnaskedBrokers(clients), c.probeSelf(ctx, brokers))
+	for _, p := range slices.Concat(controllers, brokers, own) {
 		result := p.result()
 		if results = append(results, result); result.Status == Rejected && err == nil {
 			err = fmt.Errorf("%w:\n  %s", ErrRejected, result)

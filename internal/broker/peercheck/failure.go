@@ -30,8 +30,10 @@ const (
 	WrongHostName
 	OwnCertificate
 	NotTrustedByPeer // a peer would reject the certificate of the node's own listener
+	PeerCertificate  // the node's own listener would reject the client certificate of a peer
 	Handshake
 	WrongMechanism
+	PeerMechanism  // the node's own listener does not enable the mechanism of a peer
 	UsersNotLoaded // a controller without metadata rejects a SCRAM user
 	WrongCredentials
 	Starting
@@ -64,7 +66,7 @@ func (p probe) result() Result {
 		r.Status = NotReached
 	case OnlyOthersAuthorized:
 		r.Status = Warning
-	case OwnCertificate, WrongCredentials:
+	case WrongProtocol, OwnCertificate, WrongCredentials:
 		if p.inconclusive {
 			r.Status = Warning
 		}
@@ -102,6 +104,10 @@ func (p probe) setting() string {
 		return keystore + ", and " + truststore + " on " + p.name
 	case NotTrustedByPeer:
 		return keystore + ", and the truststore of that peer"
+	case PeerCertificate:
+		return s.Key("ssl.client.auth") + " and " + truststore + ", and the keystore of that peer"
+	case PeerMechanism:
+		return s.Key("sasl.enabled.mechanisms")
 	case Handshake:
 		return s.Key("ssl.enabled.protocols") + " and " + s.Key("ssl.cipher.suites")
 	case WrongMechanism:
@@ -114,7 +120,7 @@ func (p probe) setting() string {
 	case WrongCluster:
 		return p.source + ", and cluster.id in meta.properties"
 	case NotAuthenticated: // adding the anonymous user to super.users would give everyone full access
-		if p.dialer.TLS != nil {
+		if p.usesTLS {
 			return s.Key("ssl.client.auth")
 		}
 		return p.listener + " in listener.security.protocol.map"

@@ -60,7 +60,7 @@ func (c *checker) probe(ctx context.Context, t target) probe {
 			p.voters = quorum.Nodes
 		}
 		p.inbound = c.askPeer(ctx, conn, &p, t.channel)
-		if !t.toController && c.ControllerDialer != nil {
+		if !t.toController {
 			p.controllerInbound = c.askPeer(ctx, conn, &p, c.controllerChannel())
 		}
 	}

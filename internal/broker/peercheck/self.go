@@ -28,16 +28,9 @@ func (c *checker) probeSelf(ctx context.Context, peers []probe) []probe {
 	if l == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-	defer cancel()
-	p := probe{target: own, failure: c.checkOwnListener(ctx, l, own, peers)}
-	// A truststore or a list of PLAIN users may cover only the other nodes.
-	allResponded := !slices.ContainsFunc(peers, func(p probe) bool { return p.inbound == nil })
-	switch {
-	case p.failedWith(OwnCertificate) && allResponded && newDialerRequest(own).verify(own.dialer) != nil:
-		p.inconclusive = true // the peers' truststores decide
-	case p.failedWith(OwnCertificate), p.failedWith(WrongCredentials) && own.dialer.SASL.Name() == "PLAIN":
-		p.inconclusive = c.probe(ctx, own).failure != nil // a mistake if the running node accepts these credentials
+	p := probe{target: own}
+	if own.dialer != nil { // a sole voter needs no credentials for its controller listener
+		p = c.tryOwnCredentials(ctx, l, own, peers)
 	}
 	if failure := c.checkInbound(l, peers); failure != nil && p.result().Status != Rejected {
 		p = probe{target: own, failure: failure}
@@ -46,6 +39,21 @@ func (c *checker) probeSelf(ctx context.Context, peers []probe) []probe {
 		return nil
 	}
 	return []probe{p}
+}
+
+func (c *checker) tryOwnCredentials(ctx context.Context, l *listeners.Listener, own target, peers []probe) probe {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	p := probe{target: own, failure: c.checkOwnListener(ctx, l, own, peers)}
+	// A truststore or a list of PLAIN users may cover only the other nodes.
+	allResponded := !slices.ContainsFunc(peers, func(p probe) bool { return p.inbound == nil })
+	switch q := newDialerRequest(l, own); {
+	case p.failedWith(OwnCertificate) && allResponded && q.verify(own.dialer, q.Host) != nil:
+		p.inconclusive = true // the peers' truststores decide
+	case p.failedWith(OwnCertificate), p.failedWith(WrongCredentials) && own.dialer.SASL.Name() == "PLAIN":
+		p.inconclusive = c.probe(ctx, own).failure != nil // a mistake if the running node accepts these credentials
+	}
+	return p
 }
 
 // ownListener returns the node's listener for a channel, or nil if no peer depends on one.
@@ -87,11 +95,14 @@ func (c *checker) checkOwnListener(ctx context.Context, l *listeners.Listener, t
 	return c.checkOwnPrincipal(ctx, l, t, principal, peers)
 }
 
+func (ch channel) asksForCertificates() bool {
+	return slices.Contains([]string{"required", "requested"}, strings.ToLower(ch.settings.Text("ssl.client.auth")))
+}
+
 // principalOf returns the principal of a client certificate, if the node's listener identifies clients that way.
 func (ch channel) principalOf(l *listeners.Listener, certificate []byte) (_ auth.Principal, known bool) {
 	parsed, err := x509.ParseCertificate(certificate)
-	if err != nil || !slices.Contains([]string{"required", "requested"},
-		strings.ToLower(ch.settings.Text("ssl.client.auth"))) {
+	if err != nil || !ch.asksForCertificates() {
 		return auth.Principal{}, false
 	}
 	user, known := l.CertificateUser(parsed)

@@ -24,7 +24,8 @@ type channel struct {
 	listener     string
 	mechanismKey string
 	settings     config.ListenerSettings
-	dialer       *peer.Dialer
+	usesTLS      bool
+	dialer       *peer.Dialer // nil for the controller channel of a sole voter
 }
 
 // target is a listener of a peer.
@@ -37,9 +38,16 @@ type target struct {
 	missing bool   // the peer lacks the listener, and address belongs to another one
 }
 
+func (c *checker) newChannel(listener, mechanismKey string, d *peer.Dialer) channel {
+	return channel{listener: listener, mechanismKey: mechanismKey, settings: c.Config.OfListener(listener),
+		usesTLS: c.Config.RemoteListener(listener).UsesTLS(), dialer: d}
+}
+
 func (c *checker) controllerChannel() channel {
-	listener := c.Config.Broker().ControllerListenerNames[0]
-	return channel{true, listener, "sasl.mechanism.controller.protocol", c.Config.OfListener(listener), c.ControllerDialer}
+	ch := c.newChannel(c.Config.Broker().ControllerListenerNames[0], "sasl.mechanism.controller.protocol",
+		c.ControllerDialer)
+	ch.toController = true
+	return ch
 }
 
 func (c *checker) controllerTarget(id int32, address, source string) target {
@@ -82,8 +90,7 @@ func (c *checker) brokerTargets() (targets []target) {
 		}
 		if b.ID != c.self && (found || missing) {
 			targets = append(targets, target{name: fmt.Sprint("broker ", b.ID), id: b.ID, address: e.Address(),
-				missing: missing, channel: channel{false, listener, "sasl.mechanism.inter.broker.protocol",
-					c.Config.OfListener(listener), c.BrokerDialer}})
+				missing: missing, channel: c.newChannel(listener, "sasl.mechanism.inter.broker.protocol", c.BrokerDialer)})
 		}
 	}
 	if len(targets) == 0 && !c.UpToDate {

@@ -81,6 +81,20 @@ func (s *Server) verifyClient(state tls.ConnectionState) error {
 	return nil
 }
 
+// CheckClient returns an error if the listener requires a client certificate, and would accept none of the chains.
+func (s *Server) CheckClient(chains []Chain) error {
+	switch {
+	case s.config.ClientAuth != tls.RequireAnyClientCert:
+		return nil
+	case len(chains) == 0:
+		return errors.New("the client has no certificate")
+	}
+	return VerifyAny(s.config, chains)
+}
+
+// Chains returns the chains that the listener can present.
+func (s *Server) Chains() []Chain { return ChainsOf(s.config) }
+
 func (s *Server) loadRules() (err error) {
 	text, set := s.settings(mappingRules)
 	if !set {
