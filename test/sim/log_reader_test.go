@@ -120,6 +120,29 @@ func TestLogToolsFollowACluster(t *testing.T) {
 	})
 }
 
+func TestLogToolsFollowATopicThatIsOfflineAtFirst(t *testing.T) {
+	run(t, cluster.Options{Brokers: cluster.AllGo[:2]}, func(t *testing.T, c *cluster.Cluster) {
+		for id, topic := range []string{"orders", "payments"} {
+			c.CreateTopic(t, topic, nil, []int32{int32(id + 1)})
+			c.FillTopic(t, topic, 1)
+		}
+		c.Broker(2).Kill(t)
+		time.Sleep(30 * time.Second)
+		ctx, interrupt := context.WithTimeout(t.Context(), 2*time.Minute)
+		defer interrupt()
+		var out strings.Builder
+		status := make(chan int, 1)
+		go func() {
+			status <- scenario.RunLogTool(ctx, t, c, "cat -f --bootstrap-server "+c.Broker(1).Addr, &out, io.Discard)
+		}()
+		time.Sleep(30 * time.Second)
+		c.EndFaults(t)
+		if code := <-status; code != 2 || cluster.ContainsAll(out.String(), "orders-0\t0\t", "payments-0\t0\t") != nil {
+			t.Errorf("got status %d and:\n%s", code, &out)
+		}
+	})
+}
+
 func TestLogToolsReportOfflinePartitions(t *testing.T) {
 	run(t, cluster.Options{Brokers: cluster.AllGo[:2]}, func(t *testing.T, c *cluster.Cluster) {
 		c.CreateTopic(t, "orders", nil, []int32{2}, []int32{2}, []int32{2}, []int32{1})

@@ -80,8 +80,8 @@ func (f *subscriber) follow(in input, a catOptions) {
 	if start == math.MaxInt64 || a.last != nil {
 		start = clusterlog.AtEnd
 	}
-	for _, tp := range o.live.Partitions() {
-		f.starts[tp] = start
+	for _, tp := range o.live.selected {
+		f.topics[tp.Topic], f.starts[tp] = true, start
 	}
 	scanOf := o.planScans(in, a, f.newScan)
 	o.dropOmitted(target.OpenTransaction) // its records are printed when it commits
@@ -94,7 +94,7 @@ func (f *subscriber) follow(in input, a catOptions) {
 			f.starts[t.TopicPartition()] = w.From
 		}
 		s.wanted.Window, s.wanted.State = nil, cmp.Or(s.wanted.State, new(inspect.CatState))
-		f.topics[t.Topic], f.scans[t.TopicPartition()] = true, s
+		f.scans[t.TopicPartition()] = s
 	}
 	o.live.Follow(in.targets, a.committed(), f)
 }

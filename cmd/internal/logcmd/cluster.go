@@ -19,9 +19,10 @@ import (
 // clusterConnection is the cluster of --bootstrap-server. It is zero until a subcommand opens its targets.
 type clusterConnection struct {
 	*clusterlog.Cluster
-	incomplete      bool   // a selected topic, partition or batch cannot be read
-	addedPartitions bool   // by --follow
-	isolationLevel  string // in --command-config
+	selected        []kafka.TopicPartition // including those that cannot be opened
+	incomplete      bool                   // a selected topic, partition or batch cannot be read
+	addedPartitions bool                   // by --follow
+	isolationLevel  string                 // in --command-config
 
 	registry *registryclient.Client // may also be set for directories
 }
@@ -53,11 +54,10 @@ func (o *options) clusterTargets() ([]target.Target, error) {
 		return nil, fmt.Errorf("--bootstrap-server %s: %w", o.cluster.bootstrap, err)
 	}
 	o.live.MaxLateness, o.live.TrustAppendTime = o.cluster.maxLateness, !o.omitted.fail
-	selected, err := o.selectInCluster()
-	if err != nil {
+	if o.live.selected, err = o.selectInCluster(); err != nil {
 		return nil, err
 	}
-	targets := o.openInCluster(selected)
+	targets := o.openInCluster(o.live.selected)
 	if len(targets) == 0 {
 		return nil, errors.New("none of the selected partitions can be read")
 	}
