@@ -241,12 +241,14 @@ func (w *fixture) tryJoin(instance *string, assignor string) *kmsg.JoinGroupResp
 	return w.send(r).(*kmsg.JoinGroupResponse)
 }
 
-// join adds the only member of a classic group, and gives it partition 0.
-func (w *fixture) join(instance *string) member {
+// join adds the only member of a classic group, and gives it partition 0 of the fixture's topic and of the others.
+func (w *fixture) join(instance *string, others ...string) member {
 	joined := w.tryJoin(instance, "range")
 	w.must(kerr.ErrorForCode(joined.ErrorCode))
-	assignment := kmsg.ConsumerMemberAssignment{
-		Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: w.topic, Partitions: []int32{0}}}}
+	var assignment kmsg.ConsumerMemberAssignment
+	for _, topic := range append(others, w.topic) {
+		assignment.Topics = append(assignment.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: topic, Partitions: []int32{0}})
+	}
 	synced := w.send(&kmsg.SyncGroupRequest{Group: w.group, MemberID: joined.MemberID, Generation: joined.Generation,
 		GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{
 			{MemberID: joined.MemberID, MemberAssignment: assignment.AppendTo(nil)}}}).(*kmsg.SyncGroupResponse)

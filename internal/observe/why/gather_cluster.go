@@ -18,7 +18,8 @@ import (
 // wraps [ErrNotFound].
 func DiagnoseCluster(ctx context.Context, d *noderpc.Mux, c *survey.Cluster, q Question) (*Report, error) {
 	g := newSurveyGatherer(c, q)
-	if q.Area != Cluster && q.Area != Controllers && q.Area != Producers {
+	// The errors of a selected group or topic are reported even if they are in another area.
+	if q.narrowed() || q.Area != Cluster && q.Area != Controllers && q.Area != Producers {
 		g.askBrokers(ctx, d)
 	} else {
 		g.depth = quick

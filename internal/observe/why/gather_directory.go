@@ -92,7 +92,7 @@ func (g *diskGatherer) findLogDirs() (dirs []string) {
 
 func (g *diskGatherer) readGroups() {
 	for _, t := range g.siblings {
-		if t.Topic != kafka.OffsetsTopic || t.LinkError() != nil || g.q.Group == "" && !g.q.covers(Consumers) {
+		if t.Topic != kafka.OffsetsTopic || t.LinkError() != nil || !g.q.narrowed() && !g.q.covers(Consumers) {
 			continue
 		}
 		stored, err := inspect.ReadGroups(g.fs, t, g.disk.Settings, nil)

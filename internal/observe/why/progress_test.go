@@ -84,6 +84,26 @@ func TestPendingOffsets(t *testing.T) {
 	})
 }
 
+func TestOwnTransactionDoesNotExplainAnotherStuckPartition(t *testing.T) {
+	simulate(t, true, func(t *testing.T, w *fixture) {
+		w.start(idleCleaner)
+		w.create(1)
+		other := *w
+		other.topic = "other"
+		other.create(1)
+		w.write(ago(0), 3, 10)
+		m := w.join(nil, other.topic)
+		w.commitAs(m, 1, -1)
+		time.Sleep(time.Second)
+		connecttest.SendOffset(t, w.client(), w.group, other.topic, 0)
+		time.Sleep(2 * time.Minute)
+		w.commitAs(m, 1, -1)
+		if r := w.askBroker(); !hasAlarm(r, "stuck-offset") {
+			t.Errorf("got %+v", r.Findings)
+		}
+	})
+}
+
 func TestFencedProducerAffectsItsTopics(t *testing.T) {
 	for _, replaced := range []bool{false, true} {
 		simulate(t, true, func(t *testing.T, w *fixture) {

@@ -32,9 +32,13 @@ func pendingOffsets(cs *clusterState, add func(*Finding)) {
 func (cs *clusterState) pendingInTransaction(g *group.Status, pending []group.PendingOffset) *Finding {
 	first := pending[0]
 	lasted := first.CommitMs > 0 && cs.nowMs-first.CommitMs >= cs.minDurationMs
-	blocked, owned := blockedPartitions(g, pending)
+	blocked, ofOwners := pendingPartitions(g, pending)
+	owned := len(ofOwners) > 0
 	// A member fetches offsets only for new partitions, so one that was there before is not waiting.
 	waits := owned && g.AssignedMs >= first.CommitMs
+	if waits { // a consumer fetches all its offsets together
+		blocked = append(blocked, ofOwners...)
+	}
 	if !lasted && cs.client == nil && (!waits || cs.nowMs-first.CommitMs < longWaitMs) {
 		return nil
 	}
@@ -62,8 +66,8 @@ func (cs *clusterState) pendingInTransaction(g *group.Status, pending []group.Pe
 	return one.forPartition(first.Topic, first.Partition).forTopics(kafka.OffsetsTopic)
 }
 
-// blockedPartitions adds the other partitions of the owners, because a consumer fetches all its offsets together.
-func blockedPartitions(g *group.Status, pending []group.PendingOffset) (all []kafka.TopicPartition, owned bool) {
+// pendingPartitions returns the partitions of the offsets, and all partitions of the members that own one of them.
+func pendingPartitions(g *group.Status, pending []group.PendingOffset) (all, ofOwners []kafka.TopicPartition) {
 	isPending := map[kafka.TopicPartition]bool{}
 	for _, p := range pending {
 		all, isPending[p.TopicPartition] = append(all, p.TopicPartition), true
@@ -76,10 +80,10 @@ func blockedPartitions(g *group.Status, pending []group.PendingOffset) (all []ka
 			}
 		}
 		if slices.ContainsFunc(assigned, func(tp kafka.TopicPartition) bool { return isPending[tp] }) {
-			all, owned = append(all, assigned...), true
+			ofOwners = append(ofOwners, assigned...)
 		}
 	}
-	return all, owned
+	return all, ofOwners
 }
 
 func (cs *clusterState) pendingAdvice(g *group.Status, producer int64) []adviceStep {

@@ -38,6 +38,14 @@ func (w *fixture) checkFilters(ask func() *why.Report) {
 			if r := ask(); !hasAlarm(r, f.Cause) {
 				w.Errorf("%+v hides %+v: %+v", q, f, r)
 			}
+			if !slices.Contains(q.Topics, w.topic) { // the other names may not exist
+				continue
+			}
+			w.question.Area = why.Producers // this area alone needs neither logs nor groups
+			if r := ask(); !hasAlarm(&why.Report{Findings: slices.Concat(r.Findings, r.HiddenCauses)}, f.Cause) {
+				w.Errorf("%+v omits %+v: %+v", w.question, f, r)
+			}
+			w.question.Area = original.Area
 		}
 	}
 }
