@@ -24,7 +24,7 @@ func TestClusterCommandFollowsTheCluster(t *testing.T) {
 		"full after the plan": moveToDiskFilledAfterPlan, "erased": operationWithErasedConfigs,
 		"erased repeatedly": operationWithRepeatedlyErasedJournal, "erased after a kill": operationKilledAndErased,
 		"planned by both": operationPlannedByBoth, "config changes": operationChangingFewConfigs, "0.4.0": operationOfRelease,
-		"space freed late": moveAfterDeletionOfCanceledReplica,
+		"space freed late": moveAfterDeletionOfCanceledReplica, "full after a kill": moveResumedOnFullDisks,
 	} {
 		t.Run(name, func(t *testing.T) { run(t, fourBrokers, operate(test)) })
 	}
@@ -72,6 +72,32 @@ func moveAfterDeletionOfCanceledReplica(_ *testing.T, c *cluster.Cluster, o clus
 	time.Sleep(time.Minute)
 	o.setFree(5e6, 4)
 	r.want(0, "delete the canceled replicas", "reassigned 1 partition")
+}
+
+func moveResumedOnFullDisks(_ *testing.T, _ *cluster.Cluster, o clusterOperator) {
+	o.fill("orders", nil, []int32{4, 1}, []int32{4, 1})
+	r := o.startSlowly(removeFourth + " --max-moves 1")
+	r.kill()
+	r.want(1, "interrupted")
+	o.setFree(50_000, 2, 3)
+	o.start(removeFourth).want(1, "not enough disk space")
+	o.start(removeFourth+" --apply").want(1, "only the running moves", "canceled the move", "not enough disk space")
+	o.wantReplicas(4, 1)
+	o.wantState("", []string{"orders"})
+}
+
+func TestClusterCommandDoesNotWaitForKeptReplicas(t *testing.T) {
+	options := fourBrokers
+	options.Settings = map[string]string{"replica.fetch.max.bytes": "20000", "tidemark.deleted.topics.keep.ms": "21600000"}
+	run(t, options, operate(func(t *testing.T, _ *cluster.Cluster, o clusterOperator) {
+		o.fill("orders", nil, []int32{1, 2, 3})
+		r, began := o.startSlowly("set-replication-factor 4 --topic orders"), time.Now()
+		o.setFree(50_000, 4)
+		r.want(1, "broker 4 has tidemark.deleted.topics.keep.ms=21600000", "not enough disk space")
+		if waited := time.Since(began); waited > time.Minute {
+			t.Errorf("the command has waited for %v", waited)
+		}
+	}))
 }
 
 // contactWatcher records the broker through which a command reaches the controller.

@@ -33,9 +33,7 @@ func (e *execution) protectDisks(ctx context.Context, s *snapshot) error {
 	canceled, refused, err := e.cancelMoves(ctx, moves)
 	for _, m := range moves { // a request that has failed may still have taken effect
 		for _, id := range adding(m) {
-			if at := time.Now().Add(findBroker(s.brokers, id).deleteDelay() + propagationTimeout); at.After(e.freedAt) {
-				e.freedAt = at
-			}
+			e.expectDeletion(findBroker(s.brokers, id))
 		}
 	}
 	for _, id := range idsOf(canceled) {
@@ -50,6 +48,16 @@ func (e *execution) protectDisks(ctx context.Context, s *snapshot) error {
 		e.out.notice(id, "%v, although %s", reason, shortages[id])
 	}
 	return err
+}
+
+// expectDeletion makes the next plan wait until a broker has deleted a canceled replica.
+func (e *execution) expectDeletion(b *broker) {
+	delay, err := b.deleteDelay()
+	if err != nil {
+		e.out.notice(err.Error(), "not waiting for the space of canceled replicas, because %v", err)
+	} else if at := time.Now().Add(delay + propagationTimeout); at.After(e.freedAt) {
+		e.freedAt = at
+	}
 }
 
 func (e *execution) countShortage(id partitionID) {

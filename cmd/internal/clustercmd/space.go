@@ -2,6 +2,7 @@ package clustercmd
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strconv"
 	"time"
@@ -19,7 +20,7 @@ const (
 	criticalReserve = 1
 	// unthrottledRate is the assumed speed of moves whose throttle is absent or unknown.
 	unthrottledRate rate = 2 << 30
-	// maxDeleteDelay bounds the wait for a broker to delete a canceled replica.
+	// maxDeleteDelay is the longest wait for a broker to delete a canceled replica.
 	maxDeleteDelay = 5 * time.Minute
 )
 
@@ -45,13 +46,21 @@ func (s *snapshot) neighbors(b *broker, d *logDir) []*broker {
 	})
 }
 
-// deleteDelay returns how long a removed replica keeps its space. It assumes Kafka's default if the config is unknown.
-func (b *broker) deleteDelay() time.Duration {
-	ms, err := strconv.ParseInt(cmp.Or(b.configs.value(keepDeletedKey), b.configs.value(deleteDelayKey)), 10, 64)
-	if err != nil {
-		return time.Minute
+// deleteDelay returns how long a removed replica keeps its space, or an error if that is too long to wait for. It
+// assumes Kafka's default if the config is unknown.
+func (b *broker) deleteDelay() (time.Duration, error) {
+	key := keepDeletedKey
+	if b.configs.value(key) == "" {
+		key = deleteDelayKey
 	}
-	return time.Duration(min(ms, maxDeleteDelay.Milliseconds())) * time.Millisecond
+	ms, err := strconv.ParseInt(b.configs.value(key), 10, 64)
+	if err != nil {
+		ms = time.Minute.Milliseconds()
+	}
+	if ms > maxDeleteDelay.Milliseconds() {
+		return 0, fmt.Errorf("broker %d has %s=%d", b.ID, key, ms)
+	}
+	return time.Duration(ms) * time.Millisecond, nil
 }
 
 // candidates returns the directories that accept new replicas.

@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -74,6 +75,9 @@ func requireMovable(partitions []*partition) error {
 	return nil
 }
 
+// ErrNoSpace means that a required replica fits on no broker.
+var ErrNoSpace = errors.New("not enough disk space")
+
 // destination chooses the broker for a new replica. It fails rather than use a worse rack for lack of space.
 func (s *state) destination(p *partition, factor int) (*broker, error) {
 	candidates := filter(s.brokers, func(b *broker) bool { return b.eligible() && !p.on(b) })
@@ -85,8 +89,8 @@ func (s *state) destination(p *partition, factor int) (*broker, error) {
 	})
 	if !p.fitsOn(best) {
 		full := filter(candidates, func(b *broker) bool { return p.inRack(b, nil) == p.inRack(best, nil) })
-		return nil, fmt.Errorf("not enough disk space for %s (%s) in any log directory of %s, counting the other moves "+
-			"and a reserve of %d%%: free some space, add a broker, or use kafka-reassign-partitions, which keeps no reserve", p,
+		return nil, fmt.Errorf("%w for %s (%s) in any log directory of %s, counting the other moves and a reserve of "+
+			"%d%%: free some space, add a broker, or use kafka-reassign-partitions, which keeps no reserve", ErrNoSpace, p,
 			human.FormatBytes(p.Size), brokerNames(full), RequiredReserve)
 	}
 	return best, nil
