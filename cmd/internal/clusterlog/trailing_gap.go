@@ -60,6 +60,12 @@ func (s session) sizeConfirmsGap(from int64) bool {
 	return err == nil && counted == size && sizeAfter == size && leaderAfter == leader
 }
 
+// ReportsSize reports whether the leader states a size for the log, against which a possible gap is checked.
+func (p *Partition) ReportsSize() bool {
+	_, size := p.newSession().localSize()
+	return size > 0
+}
+
 // localSize returns the leader and the bytes of its local segments. The size is 0 if it is unknown, as it is to a user
 // without Describe permission on the cluster.
 func (s session) localSize() (leader route, size int64) {

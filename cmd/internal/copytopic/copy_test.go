@@ -169,9 +169,14 @@ func TestEmptyFetchesFailTheCopy(t *testing.T) {
 }
 
 func TestUnconfirmedOffsetsAtTheEnd(t *testing.T) {
-	for policy, succeeds := range map[string]bool{"compact": true, "delete": false} {
-		t.Run(policy, func(t *testing.T) {
+	for name, succeeds := range map[string]bool{"compact": false, "compact without a size": true, "delete": false,
+		"delete without a size": false} {
+		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, nil)
+			policy, withoutSize := strings.CutSuffix(name, " without a size")
+			if withoutSize {
+				f.Inject(kmsg.DescribeLogDirs, tidemarktest.Fault{Err: kerr.ClusterAuthorizationFailed})
+			}
 			must.Succeed(t, f.CreateTopic(t.Context(), "keyed", 2, map[string]string{"cleanup.policy": policy}))
 			client, now := f.client(), time.Now()
 			for i, value := range []string{"a", "b", "c"} { // the largest timestamp must not reveal b

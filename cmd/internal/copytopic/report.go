@@ -96,12 +96,16 @@ func (c *copier) advise(failed *partition, err error) {
 
 // acceptGaps reports whether a copy succeeds although it has unconfirmed offsets, and prints what to do about them.
 func (c *copier) acceptGaps(first *partition) bool {
-	compacted := first.log.IsCompacted()
-	if compacted {
+	accepted := false
+	switch {
+	case slices.ContainsFunc(c.partitions, func(p *partition) bool { return p.unconfirmed && p.log.ReportsSize() }):
+		c.env.Advise("the copy may be incomplete: the batches that were read do not add up to the size of the log")
+	case first.log.IsCompacted():
+		accepted = true
 		c.env.Advise("topic %s is compacted, so the unconfirmed offsets are probably an offset gap", c.topic)
-	} else {
+	default:
 		c.env.Advise("the copy may be incomplete: topic %s is not compacted, or this user cannot read its configs", c.topic)
-		c.env.Advise("the size of the log does not confirm a gap, or this user lacks Describe on the cluster at %s", c.from)
+		c.env.Advise("the local log is empty, or this user lacks Describe on the cluster at %s to get its size", c.from)
 	}
 	c.adviseResuming(first, nil)
 	if c.checkpoints != nil {
@@ -114,7 +118,7 @@ func (c *copier) acceptGaps(first *partition) bool {
 		c.env.Advise("if tidemark log verify confirms the gap, finish the copy with --start-offsets %s",
 			strings.Join(ends, ","))
 	}
-	return compacted
+	return accepted
 }
 
 func (c *copier) adviseResuming(failed *partition, err error) {
