@@ -91,7 +91,6 @@ func (p *pass) stuckTransaction() error {
 				return cli.Temporary(fmt.Errorf("no consistent cut was found: the transaction of producer %d in %v is still "+
 					"waiting for its markers; check that all its partitions have a leader and enough in-sync replicas",
 					producer, part.name))
-
 			}
 		}
 	}
