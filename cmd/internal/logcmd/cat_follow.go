@@ -96,6 +96,9 @@ func (f *subscriber) follow(in input, a catOptions) {
 		s.wanted.Window, s.wanted.State = nil, cmp.Or(s.wanted.State, new(inspect.CatState))
 		f.scans[t.TopicPartition()] = s
 	}
+	if o.live.registry != nil {
+		o.live.registry.OnOutage = func(err error) { o.env.Advise("waiting for the %v", err) }
+	}
 	o.live.Follow(in.targets, a.committed(), f)
 }
 
@@ -125,7 +128,7 @@ func (f *subscriber) Read(t target.Target, from, to int64) error {
 	defer f.o.printOmitted()
 	s := f.scanOf(t, from, to)
 	err := f.read(s)
-	if f.o.stdout.failed != nil {
+	if f.o.stdout.failed != nil || s.registry.Err() != nil {
 		f.o.live.Cancel()
 	}
 	if s.wanted.Limit > 0 && s.wanted.State.Records >= s.wanted.Limit {

@@ -52,16 +52,25 @@ func (o *options) loadSchemas(d decodeFlags, args []string, in input) (*schemas.
 		return o.schemasFromTopic(d, args, in)
 	}
 	registry, err := o.schemasFromURL(urls, settings)
-	if err == nil || d.schemas != "" {
-		return registry, err
+	problem := err
+	if err == nil && o.live.registry.HasOtherContexts() {
+		problem = errors.New("the registry has several contexts; to select one, end its URL with /contexts/.NAME")
 	}
-	// An application's config file may name a registry that only the application can reach.
-	registry, topicErr := o.schemasFromTopic(d, args, in)
-	if topicErr != nil {
-		return nil, fmt.Errorf("%s: %w", registryclient.URLKey, err)
+	// An application's config file may name a registry that only the application can reach. The topic has all contexts.
+	if problem != nil && d.schemas == "" {
+		if fromTopic, topicErr := o.schemasFromTopic(d, args, in); topicErr == nil {
+			fmt.Fprintf(o.env.Stderr, "warning: using the topic %s instead of %s: %v\n", schemas.Topic, registryclient.URLKey,
+				problem)
+			return fromTopic, nil
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", registryclient.URLKey, err)
+		}
 	}
-	fmt.Fprintf(o.env.Stderr, "warning: using the topic %s instead of %s: %v\n", schemas.Topic, registryclient.URLKey, err)
-	return registry, nil
+	if problem != nil && err == nil {
+		fmt.Fprintln(o.env.Stderr, "warning: using only the default context:", problem)
+	}
+	return registry, err
 }
 
 func (o *options) registrySettings() (cli.Properties, error) {

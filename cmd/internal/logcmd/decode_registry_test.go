@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -29,6 +30,9 @@ func serveRegistry(w http.ResponseWriter, r *http.Request) {
 
 		"/api/subjects/shop%2Fcolor/versions/2": fmt.Sprintf(`{"id":6,"schema":%q}`,
 			`{"type":"enum","name":"Color","symbols":["RED","BLUE"]}`),
+
+		"/shared/contexts":      `[".",".prod"]`,
+		"/shared/schemas/ids/1": `{"schema":"\"bytes\""}`,
 	}[r.URL.EscapedPath()]
 	switch user, password, _ := r.BasicAuth(); {
 	case user+":"+password != registryUser && r.Header.Get("Authorization") != "Bearer hidden":
@@ -89,6 +93,11 @@ func TestSchemasFromARegistry(t *testing.T) {
 		{dir + "/old-0 --schemas " + login(plain) + "/api", 0, "no schema has the id 1"},
 		{dir + "/old-0" + config(login(broken)), 0, `"customer-17"`},
 		{dir + "/old-0" + config("mock://test"), 0, "using the topic _schemas"},
+		{dir + "/old-0" + config(login(plain)+"/shared"), 0, `"customer-17"`},
+		{dir + "/old-0 --schemas " + login(plain) + "/shared", 0, "using only the default context"},
+		{cluster + config(login(plain)+"/shared"), 0, "using only the default context"},
+		{cluster + config(plain.URL+"/api", java...), 0, "schema.registry.ssl.* has no effect"},
+		{cluster + config(plain.URL+"/api", userInfo, "bearer.auth.token=hidden"), 0, "bearer.auth.token has no effect"},
 		{cluster + config("{{ URL }}") + " --decode=false", 0, "0x000000000702"},
 		{dir + "/failing-0 --schemas " + login(plain) + "/api", 2, "GET /schemas/ids/8"},
 		{cluster + config(plain.URL, userInfo+"x"), 2, "credentials were rejected"},
@@ -108,5 +117,25 @@ func TestSchemasFromARegistry(t *testing.T) {
 			c.want == blue && errs != "" {
 			t.Errorf("%s: want status %d and %q, got status %d and\n%s%s", c.flags, c.status, c.want, status, out, errs)
 		}
+	}
+}
+
+func TestFollowWaitsForTheRegistryUnlessItsFailureIsPermanent(t *testing.T) {
+	var requests atomic.Int32
+	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/ids/7") && requests.Add(1) <= 5 {
+			panic(http.ErrAbortHandler)
+		}
+		serveRegistry(w, r)
+	}))
+	defer registry.Close()
+	client, cluster := brokerWithTopics(t, 1, "t")
+	for _, r := range []record.Record{wireKey(7, "\x02"), wireKey(8, "")} {
+		must.Succeed(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Key: r.Key}).FirstErr())
+	}
+	url := strings.Replace(registry.URL, "//", "//"+registryUser+"@", 1) + "/api"
+	out := expectLog(t, "cat --follow --schemas "+url+cluster, 2, "waiting for the schema registry", "GET /schemas/ids/8")
+	if !strings.Contains(out, "BLUE") {
+		t.Errorf("got %s", out)
 	}
 }

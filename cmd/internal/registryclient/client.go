@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -30,6 +31,9 @@ const (
 
 // Client reads one registry, which may have several URLs. It is safe for concurrent use.
 type Client struct {
+	// OnOutage, if set, makes a request wait until the registry is available again. It is called when the wait begins.
+	OnOutage func(error)
+
 	ctx       context.Context
 	servers   []server
 	preferred atomic.Int64 // the server that responded last
@@ -48,16 +52,32 @@ func (c *Client) Close() {
 	}
 }
 
-var errUnavailable = errors.New("temporarily unavailable")
+var (
+	errUnavailable = errors.New("temporarily unavailable")
+	errNoResponse  = errors.New("no response")
+)
 
 // Get implements [schemas.GetFunc].
 func (c *Client) Get(path string, response any) error {
 	for attempt := 0; ; attempt++ {
 		err := c.getFromAny(path, response)
-		if !errors.Is(err, errUnavailable) || attempt == retries || !await.Sleep(c.ctx, firstDelay<<attempt) {
+		unavailable := errors.Is(err, errUnavailable)
+		waits := c.OnOutage != nil && (unavailable || errors.Is(err, errNoResponse))
+		if waits && attempt == retries {
+			c.OnOutage(err)
+		}
+		if !waits && (!unavailable || attempt == retries) || !await.Sleep(c.ctx, firstDelay<<min(attempt, retries)) {
 			return err
 		}
 	}
+}
+
+// HasOtherContexts reports whether the URL selects no context although the registry has several. Each context counts
+// its own ids, so an id may then lead to the wrong schema.
+func (c *Client) HasOtherContexts() bool {
+	var contexts []string
+	return !strings.Contains(c.servers[0].url, "/contexts/") && c.getFromAny("/contexts", &contexts) == nil &&
+		slices.ContainsFunc(contexts, func(name string) bool { return name != "." })
 }
 
 func (c *Client) getFromAny(path string, response any) (err error) {
@@ -92,7 +112,7 @@ func (s server) get(ctx context.Context, path string, into any) error {
 	if errors.As(err, new(*tls.CertificateVerificationError)) {
 		return fmt.Errorf("%w; for a private CA, set %sssl.ca.location in the file of --command-config", err, prefix)
 	} else if err != nil {
-		return fmt.Errorf("no response: %w", err)
+		return fmt.Errorf("%w: %w", errNoResponse, err)
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes+1))
@@ -101,7 +121,7 @@ func (s server) get(ctx context.Context, path string, into any) error {
 	case response.StatusCode != http.StatusOK:
 		return fmt.Errorf("GET %s: HTTP %d: %w", path, response.StatusCode, s.explain(response.StatusCode))
 	case err != nil:
-		return fmt.Errorf("GET %s: %w", path, err)
+		return fmt.Errorf("GET %s: %w: %w", path, errNoResponse, err)
 	case len(body) > maxResponseBytes:
 		return fmt.Errorf("GET %s: the response is larger than %d MiB", path, maxResponseBytes>>20)
 	case json.Unmarshal(body, into) != nil:

@@ -36,6 +36,8 @@ func New(ctx context.Context, env *cli.Env, list string, settings cli.Properties
 		if trust, err = loadTLS(env, settings); err != nil {
 			return nil, fmt.Errorf("%sssl.*: %w", prefix, err)
 		}
+	} else if len(tlsSettings(settings)) > 0 {
+		env.Advise("warning: %sssl.* has no effect, because the URL does not start with https://", prefix)
 	}
 	c := &Client{ctx: ctx}
 	for _, a := range addresses {
@@ -107,6 +109,9 @@ func authorization(env *cli.Env, a address, settings cli.Properties) (string, er
 			env.Advise("the credentials for %s are not sent to %s", URLKey, a.URL)
 		}
 	case userInfo != "":
+		if token != "" {
+			env.Advise("warning: bearer.auth.token has no effect, because the schema registry also has a password")
+		}
 		return basic(userInfo), nil
 	case token != "":
 		return "Bearer " + token, nil
@@ -118,15 +123,21 @@ func authorization(env *cli.Env, a address, settings cli.Properties) (string, er
 	return "", nil
 }
 
+// tlsSettings returns the registry's ssl.* settings without their prefix.
+func tlsSettings(settings cli.Properties) map[string]string {
+	own := map[string]string{}
+	for key, value := range settings {
+		if strings.HasPrefix(key, prefix+"ssl.") {
+			own[strings.TrimPrefix(key, prefix)] = value
+		}
+	}
+	return own
+}
+
 // loadTLS ignores the ssl.* settings of the brokers, as Confluent's serializers do. A hosted registry often has a
 // public certificate although the brokers have a private CA.
 func loadTLS(env *cli.Env, settings cli.Properties) (cli.TLSClient, error) {
-	file := clientfile.File{Settings: map[string]string{}}
-	for key, value := range settings {
-		if strings.HasPrefix(key, prefix+"ssl.") {
-			file.Settings[strings.TrimPrefix(key, prefix)] = value
-		}
-	}
+	file := clientfile.File{Settings: tlsSettings(settings)}
 	if err := file.TranslateTLS(); err != nil {
 		return nil, err
 	}

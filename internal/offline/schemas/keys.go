@@ -50,6 +50,9 @@ func (r *Registry) LookUpKey(topic, text string) (k KeyLookup) {
 			for _, value := range values {
 				k.JSON = append(k.JSON, "{"+quote(name)+":"+value+"}")
 			}
+			if message, ok := s.codec.(*protoSchema); ok && message.omitsOnlyField(text) {
+				k.JSON = append(k.JSON, "{}")
+			}
 		}
 	}
 	slices.Sort(k.JSON)

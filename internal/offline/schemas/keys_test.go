@@ -51,6 +51,8 @@ func TestLookUpKey(t *testing.T) {
 		{"AVRO", `{"type":"array","items":"int"}`, "[]", scan},
 		{"AVRO", `"Missing"`, "a", scan},
 		{"PROTOBUF", `message K { int64 id = 1; }`, "17", "\x00\x08\x11"},
+		{"PROTOBUF", `message K { int64 id = 1; }`, "0", "\x00"},
+		{"PROTOBUF", `message K { string id = 100; }`, "", "\x00"},
 		{"PROTOBUF", `message K { int32 id = 1; }`, "-1", "\x00\x08\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"},
 		{"PROTOBUF", `message A {} message B { message K { string s = 2; } }`, `{"s":"x"}`, "\x04\x02\x00\x12\x01x"},
 		{"PROTOBUF", `message K { oneof o { sint32 a = 1; } fixed32 b = 2; }`, `{"a":1,"b":2}`,
@@ -68,6 +70,15 @@ func TestLookUpKey(t *testing.T) {
 		if (k.Err != nil) != (c.payload == scan) ||
 			k.Err == nil && !(k.has(stored) && slices.Contains(k.JSON, string(r.Decode("t", nil, stored).JSON))) {
 			t.Errorf("%q: got %q, %q, %v", c, k.JSON, k.Stored, k.Err)
+		}
+	}
+}
+
+func TestOnlyADefaultValueMatchesAnEmptyMessage(t *testing.T) {
+	for field, text := range map[string]string{"string": "0", "int64": "1", "google.protobuf.Int32Value": "0"} {
+		r := registryOf(schema{ID: 1, Subject: "t-key", SchemaType: "PROTOBUF", Schema: "message K { " + field + " f = 1; }"})
+		if k := r.LookUpKey("t", text); slices.Contains(k.JSON, "{}") {
+			t.Errorf("%s %s: got %q", field, text, k.JSON)
 		}
 	}
 }
@@ -91,11 +102,14 @@ func TestLookUpKeyInALargeRegistry(t *testing.T) {
 
 func TestUnknownIDsCauseFewRequests(t *testing.T) {
 	requests := 0
-	r, err := Connect(func(_ string, response any) error {
+	r, err := Connect(func(path string, response any) error {
 		requests++
 		switch response := response.(type) {
 		case *schema:
-			return ErrNotFound
+			if path != "/schemas/ids/2" { // registered after the list was read
+				return ErrNotFound
+			}
+			response.Schema = `"string"`
 		case *[]schema:
 			*response = []schema{{ID: 1, Schema: `"int"`}}
 		}
@@ -107,6 +121,7 @@ func TestUnknownIDsCauseFewRequests(t *testing.T) {
 	for i := range 5000 {
 		expect(t, r.Decode("t", nil, []byte{0, 1, 0, byte(i >> 8), byte(i)}), "no schema has the id")
 	}
+	expect(t, r.Decode("t", nil, []byte{0, 0, 0, 0, 2, 2, 'x'}), `"x"`)
 	if expect(t, r.Decode("t", nil, []byte(withID1+"\x22")), "17"); requests > 2*maxMisses {
 		t.Errorf("%d requests", requests)
 	}

@@ -17,6 +17,24 @@ func (s *protoSchema) onlyField() string {
 	return ""
 }
 
+// omitsOnlyField reports whether text is the default value of the only field, which serializers do not write.
+func (s *protoSchema) omitsOnlyField(text string) bool {
+	for _, f := range s.file.nested[0].fields {
+		switch {
+		case f.repeated, f.isMap(), f.oneof != "":
+		case f.typ != nil:
+			return f.typ.fields == nil && f.typ.symbols[0] == text
+		case f.typeName == "string", f.typeName == "bytes":
+			return text == ""
+		case f.typeName == "bool":
+			return text == "false"
+		default:
+			return text == "0"
+		}
+	}
+	return false
+}
+
 func (s *protoSchema) encode(e *encoder, key jsonKey) { s.file.encodeNested(e, key.value, 1, "") }
 
 // encodeNested tries every message that is declared in t. path holds the message indexes of t.

@@ -25,6 +25,8 @@ const (
 	// maxMisses limits the requests for binary data that only looks like the wire format. The list of all schemas then
 	// replaces them.
 	maxMisses = 100
+	// maxNewerIDs is how many ids after that list are still requested, because they may have been registered since.
+	maxNewerIDs = 1000
 	// pageSchemas is the default limit of Confluent's registry.
 	pageSchemas      = 1000
 	parallelRequests = 8
@@ -36,6 +38,7 @@ type remote struct {
 	found   map[string]*schema // by path
 	missed  map[string]error   // by path; nil if the schema does not exist
 	listed  bool
+	lastID  int32 // the highest id in the list
 	listErr error
 	err     error
 }
@@ -80,8 +83,10 @@ func (r *Registry) fetchByGUID(g string) error {
 }
 
 func (r *Registry) fetchForRecord(path string, known schema) error {
-	if r.remote != nil && len(r.remote.missed) >= maxMisses {
-		return r.fetchAll()
+	if m := r.remote; m != nil && len(m.missed) >= maxMisses {
+		if err := r.fetchAll(); known.ID <= m.lastID || known.ID-m.lastID > maxNewerIDs {
+			return err
+		}
 	}
 	_, err := r.fetch(path, known)
 	return err
@@ -155,7 +160,7 @@ func (r *Registry) fetchAll() error {
 	}
 	for i := range all {
 		r.add(&all[i])
-		r.listed = append(r.listed, &all[i])
+		r.listed, m.lastID = append(r.listed, &all[i]), max(m.lastID, all[i].ID)
 	}
 	return nil
 }
