@@ -1,8 +1,10 @@
 package main
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"testing"
 
@@ -57,6 +59,7 @@ func TestDefaultConfigFile(t *testing.T) {
 		expectCommand(t, line, 0, announced, "!billing", "!no effect")
 	}
 	expectCommand(t, "cluster rebalance --apply --bootstrap-server=", 1, "is empty")
+	expectCommand(t, "backup create --bootstrap-server= "+t.TempDir(), 2, "is empty")
 	expectCommand(t, "log cat --command-config=", 2, "is empty")
 	expectCommand(t, "kafka-topics --list --bootstrap-server=", 1, "!orders")
 	expectCommand(t, "standby add --node 7 orders", 1, announced)
@@ -88,6 +91,14 @@ func TestDefaultConfigFile(t *testing.T) {
 	mustWrite(t, file, []byte(librdkafkaLogin))
 	expectCommand(t, "log cat --bootstrap-server "+address, 0, "hello")
 
+	pipe, w, err := os.Pipe()
+	must.Succeed(t, err)
+	defer pipe.Close()
+	must.Value(w.WriteString(librdkafkaLogin + "bootstrap.servers=" + address))
+	must.Succeed(t, w.Close())
+	t.Setenv(cli.ConfigVariable, fmt.Sprint("/dev/fd/", pipe.Fd()))
+	expectCommand(t, "kafka-topics --list", 0, "orders")
+
 	t.Setenv(cli.ConfigVariable, file+".missing")
 	t.Setenv(cli.TokenVariable, file+".missing")
 	expectCommand(t, "log cat", 2, cli.ConfigVariable, "no such file")
@@ -95,6 +106,30 @@ func TestDefaultConfigFile(t *testing.T) {
 	expectCommand(t, "__complete log cat --topic o", 0, "!orders", "!no such file")
 	expectCommand(t, "log cat --topic orders "+n.Dir(), 0, "hello", "!.missing")
 	expectCommand(t, "why --about lookups "+n.Dir(), 0, "!.missing")
+}
+
+func TestCommandsWarnAboutUnusedCredentials(t *testing.T) {
+	b := tidemarktest.Start(t, tidemarktest.Options{})
+	must.Succeed(t, b.CreateTopic(t.Context(), "orders", 1, nil))
+	file := certs.File(t, []byte("ssl.keystore.locaton=x\nsasl.jaas.config=Module required password=topsecret;"))
+	for _, command := range []string{"kafka-topics --list", "kafka-console-producer --topic orders",
+		"kafka-console-consumer --topic orders --partition 0 --offset 0 --max-messages 1", "kafka-cluster cluster-id",
+		"kafka-broker-api-versions", "log cat", "why", "copy-topic --topic orders --append --from " + b.Addr()} {
+		_, errs, _ := call(t, "hello\n", strings.Fields(command+" --bootstrap-server "+b.Addr()+" --command-config "+file)...)
+		if strings.Count(errs, "security.protocol is PLAINTEXT") != 1 || !strings.Contains(errs, "ssl.keystore.locaton") ||
+			strings.Contains(errs, "topsecret") {
+			t.Errorf("%s printed:\n%s", command, errs)
+		}
+	}
+}
+
+func TestRejectedAdminToken(t *testing.T) {
+	port := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusUnauthorized)
+	}))
+	defer port.Close()
+	expectCommand(t, "why --admin "+port.URL, 2, "requires an admin token")
+	expectCommand(t, "why --admin "+port.URL+" --token-file "+certs.File(t, []byte("topsecret")), 2, "rejected the admin")
 }
 
 func TestDefaultAdminToken(t *testing.T) {

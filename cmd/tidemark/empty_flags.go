@@ -30,7 +30,7 @@ func rejectEmptyConnection(env *cli.Env, c *cobra.Command) {
 			return checkArgs(c, args)
 		}
 		err := fmt.Errorf("--bootstrap-server or --command-config is empty; omit both to use %s", cli.ConfigVariable)
-		if takesDirs { // these commands reserve status 1 for findings
+		if takesDirs || c.Parent().Name() == "backup" { // these commands reserve status 1 for findings
 			env.Advise("%v", err)
 			return &cli.Exit{Code: 2}
 		}

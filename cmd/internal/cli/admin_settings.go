@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"tidemark/cmd/internal/clientfile"
 	"tidemark/internal/config"
 )
 
@@ -44,10 +45,13 @@ func adminTimeouts(env *Env, settings Properties) (request, call time.Duration, 
 	return possible, call, nil
 }
 
-// adviseUnusedByAdmin warns about unknown configs, and about non-default ones that Kafka's admin client would apply:
-// retries, and the configs that producers and consumers share. Other producer and consumer configs are ignored
+// AdviseUnused warns about unused credentials, unknown configs, and non-default ones that Kafka's admin client would
+// apply: retries, and the configs that producers and consumers share. Other producer and consumer configs are ignored
 // silently, because one file often serves all tools.
-func adviseUnusedByAdmin(env *Env, settings Properties) {
+func AdviseUnused(env *Env, settings Properties) {
+	for _, warning := range clientfile.UnusedCredentials(settings) {
+		env.Advise("warning: %s", warning)
+	}
 	producer, _ := config.ProducerKeys().WithDefaults(nil) // defaults are always valid
 	consumer := config.ConsumerKeys().Names()
 	silent := slices.DeleteFunc(slices.Concat(config.ProducerKeys().Names(), consumer), func(key string) bool {

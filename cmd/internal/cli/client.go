@@ -242,7 +242,7 @@ type Admin struct {
 func NewAdmin(env *Env, settings Properties) (*Admin, error) {
 	a, err := NewQuietAdmin(env, settings)
 	if err == nil {
-		adviseUnusedByAdmin(env, settings)
+		AdviseUnused(env, settings)
 	}
 	return a, err
 }

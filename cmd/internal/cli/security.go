@@ -27,7 +27,7 @@ func LoadSecurity(env *Env, settings Properties) (Security, error) {
 	if err != nil {
 		return Security{}, err
 	}
-	adviseUnusedByAdmin(env, settings)
+	AdviseUnused(env, settings)
 	return readSecurity(resolved)
 }
 

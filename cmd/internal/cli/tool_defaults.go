@@ -2,9 +2,9 @@ package cli
 
 import (
 	"maps"
-	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"tidemark/cmd/internal/clientfile"
 	"tidemark/internal/config"
@@ -12,6 +12,9 @@ import (
 
 // defaultFile is the value of a tool's --command-config that stands for the file in [ConfigVariable].
 const defaultFile = "$" + ConfigVariable
+
+// parsedDefaultFile is what [ToolDefaults] has read, or nil after an error. A pipe cannot be read again.
+var parsedDefaultFile atomic.Pointer[clientfile.File]
 
 // The options of Kafka's tools that take a client's config file, and those that take single settings.
 var (
@@ -34,7 +37,9 @@ func ToolDefaults(env *Env, given map[string][]string) map[string]string {
 		})
 	var c Connection
 	defaults := map[string]string{"command-config": defaultFile}
-	switch file, err := c.read(env, clientfile.Read); {
+	file, err := c.read(env, clientfile.Read)
+	parsedDefaultFile.Store(file)
+	switch {
 	case err != nil: // the tool fails when it loads the file, but may first complain about a missing address
 		env.Advise("%v", err)
 	case file == nil:
@@ -69,15 +74,16 @@ func (p *Parser) addDefaults(env *Env) {
 // loadDefaultFile omits the settings that only a producer or only a consumer has. With the file's group.id or
 // transactional.id, a tool would disrupt the application that the file was written for.
 func loadDefaultFile() (Properties, error) {
-	file, err := clientfile.Read(os.Getenv(ConfigVariable))
-	if err != nil { // ToolDefaults has printed the reason
+	file := parsedDefaultFile.Load()
+	if file == nil { // ToolDefaults has printed the reason
 		return nil, Fail(ClassConfigException, "The file in %s cannot be used", ConfigVariable)
 	}
 	producer, consumer := config.ProducerKeys().Names(), config.ConsumerKeys().Names()
-	maps.DeleteFunc(file.Settings, func(key, _ string) bool {
+	settings := maps.Clone(file.Settings)
+	maps.DeleteFunc(settings, func(key, _ string) bool {
 		return isRegistryKey(key) || key != apiTimeoutKey && slices.Contains(producer, key) != slices.Contains(consumer, key)
 	})
-	return file.Settings, nil
+	return settings, nil
 }
 
 // isRegistryKey reports whether a key configures the client of a schema registry.

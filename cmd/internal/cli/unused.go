@@ -21,6 +21,9 @@ var alwaysUsed = slices.Concat([]string{"bootstrap.servers", "client.id", "secur
 
 // WarnUnused logs the settings that Kafka's client would use but this tool ignores.
 func WarnUnused(env *Env, kind ClientKind, settings Properties, used ...string) {
+	for _, warning := range clientfile.UnusedCredentials(settings) {
+		WarnAboutSettings(env, kind, settings, warning)
+	}
 	if unused := describeUnused(settings, used); unused != "" {
 		WarnAboutSettings(env, kind, settings, "These settings have no effect in this tool: "+unused)
 	}

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -50,19 +51,39 @@ func read(name string, translate func(*File) error) (*File, error) {
 	return f, nil
 }
 
-func (f *File) translate() (err error) {
-	protocol := strings.ToUpper(cmp.Or(f.text("security.protocol"), "PLAINTEXT"))
-	f.rename("metadata.broker.list", "bootstrap.servers")
-	f.Brokers = f.takeAddresses("bootstrap.servers", protocol)
-	delete(f.Settings, "bootstrap.controllers") // it would conflict with the address of a broker
-	switch protocol {
+// UnusedCredentials returns warnings about the credentials and stores that security.protocol leaves without effect.
+func UnusedCredentials(settings map[string]string) []string {
+	f := File{Settings: maps.Clone(settings)}
+	f.ignoreUnusedCredentials()
+	return f.Warnings
+}
+
+func (f *File) ignoreUnusedCredentials() {
+	switch f.protocol() {
 	case "PLAINTEXT":
 		f.ignore("security.protocol is PLAINTEXT", slices.Concat(saslCredentials, tlsStores)...)
 	case "SSL":
 		f.ignore("security.protocol is SSL instead of SASL_SSL", saslCredentials...)
-		f.translateTLSOrWarn(true)
 	case "SASL_PLAINTEXT":
 		f.ignore("security.protocol is SASL_PLAINTEXT instead of SASL_SSL", tlsStores...)
+	}
+}
+
+func (f *File) protocol() string {
+	return strings.ToUpper(cmp.Or(f.text("security.protocol"), "PLAINTEXT"))
+}
+
+func (f *File) translate() (err error) {
+	protocol := f.protocol()
+	f.rename("metadata.broker.list", "bootstrap.servers")
+	f.Brokers = f.takeAddresses("bootstrap.servers", protocol)
+	delete(f.Settings, "bootstrap.controllers") // it would conflict with the address of a broker
+	f.ignoreUnusedCredentials()
+	switch protocol {
+	case "PLAINTEXT":
+	case "SSL":
+		f.translateTLSOrWarn(true)
+	case "SASL_PLAINTEXT":
 		err = f.translateSASL()
 	case "SASL_SSL":
 		f.translateTLSOrWarn(f.hasJavaLogin())

@@ -123,6 +123,7 @@ func (o options) targetConnection() cli.Connection {
 
 func connect(env *cli.Env, kind cli.ClientKind, settings cli.Properties) (*kgo.Client, error) {
 	settings["client.id"] = settings.Get("client.id", "copy-topic")
+	cli.AdviseUnused(env, settings)
 	return cli.NewClient(env, kind, settings)
 }
 

@@ -137,6 +137,10 @@ func (p adminPort) request(ctx context.Context, q why.Question) (*http.Request, 
 
 func statusError(host string, response *http.Response) error {
 	if response.StatusCode == http.StatusUnauthorized {
+		if response.Request.Header.Get("Authorization") != "" {
+			return fmt.Errorf("%s rejected the admin token: --token-file or %s must name the broker's "+
+				"tidemark.admin.token.file", host, cli.TokenVariable)
+		}
 		return fmt.Errorf("%s requires an admin token: pass the broker's tidemark.admin.token.file as --token-file", host)
 	}
 	text, _ := io.ReadAll(io.LimitReader(response.Body, 500)) // the status alone is enough

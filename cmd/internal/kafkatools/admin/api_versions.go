@@ -63,6 +63,7 @@ func (o *apiVersionsOptions) run(ctx context.Context, env *cli.Env, args []strin
 		return err
 	}
 	defer client.Close()
+	cli.AdviseUnused(env, settings)
 	brokers, err := findBrokers(ctx, env, client, settings)
 	for err == nil && len(brokers) == 0 { // a starting broker does not list itself until it is unfenced
 		time.Sleep(cli.Backoff(1))
