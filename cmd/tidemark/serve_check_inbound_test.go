@@ -68,12 +68,35 @@ func TestCheckVerifiesHowABrokerConnects(t *testing.T) {
 			expectCheck(t, o, props{prefix + "ssl.truststore.location": "", prefix + "ssl.client.auth": "requested"}, 0)
 			expectCheck(t, o, props{prefix + "sasl.enabled.mechanisms": ""}, 1, "does not enable PLAIN, which broker 7 uses")
 			expectCheck(t, o, props{"super.users": "User:admin"}, 1, "CONTROLLER would deny User:node")
-			wrongHost := keystore(ca, func(r *certs.Request) { r.IPAddresses, r.DNSNames = nil, []string{"other.test"} })
+			const users = prefix + "plain.sasl.jaas.config"
+			expectCheck(t, o, props{users: strings.Replace(o.Properties[users], "user_node", "user_new", 1)}, 1,
+				"no PLAIN user node, as which broker 7", users)
+			wrongHost := keystore(ca, func(r *certs.Request) { r.DNSNames = []string{"other.test"} })
 			expectCheck(t, o, props{prefix + "ssl.keystore.location": wrongHost}, 1, "broker 7 would not connect")
 			plaintext := props{protocolMap: "PLAINTEXT:PLAINTEXT,INTERNAL:SASL_SSL,CONTROLLER:PLAINTEXT"}
 			expectCheck(t, o, plaintext, 1, "connects to listener CONTROLLER with another security protocol")
 		})
 	}
+}
+
+func TestCheckTreatsAnUntrustedBrokerAsAnonymous(t *testing.T) {
+	brokertest.Simulate(t, func(t *testing.T) {
+		const truststore = "listener.name.controller.ssl.truststore.location"
+		ca, other := certs.NewCA(t), certs.NewCA(t, func(r *certs.Request) { r.Subject.CommonName = "X" })
+		nodes := securedTrio(t, ca)
+		for _, n := range nodes {
+			n.Options = changed(n.Options, props{protocolMap: "PLAINTEXT:PLAINTEXT,INTERNAL:SASL_SSL,CONTROLLER:SSL",
+				"listener.name.controller.ssl.client.auth": "requested", "super.users": "User:node;User:CN=node",
+				truststore: certs.File(t, append(ca.PEM(), other.PEM()...))})
+		}
+		nodes.Start()
+		o, keystore := nodes[0].Options, other.Settings(t, certs.PEM, other.Issue(t, "node"))["ssl.keystore.location"]
+		defer brokertest.Stop(t, must.Value(brokertest.TryStart(t,
+			changed(newBrokerOf(t, o), props{"listener.name.controller.ssl.keystore.location": keystore}))))
+		time.Sleep(time.Second)
+		expectCheck(t, o, nil, 0)
+		expectCheck(t, o, props{truststore: ""}, 1, "would deny User:ANONYMOUS", "which broker 7 needs", "ssl.truststore")
+	})
 }
 
 func TestCheckOfASoleDedicatedController(t *testing.T) {

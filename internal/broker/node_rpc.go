@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"tidemark/internal/broker/peercheck"
+	"tidemark/internal/broker/settings"
 	"tidemark/internal/cluster/metadata/quorum"
 	"tidemark/internal/cluster/noderpc"
 	"tidemark/internal/cluster/peer"
@@ -17,7 +18,7 @@ func startNodeRPC(b *baseNode, clusterID string, cluster *quorum.Observer, broke
 	toControllers := noderpc.Listener{Name: c.ControllerListenerNames[0], Dialer: controllers}
 	o := noderpc.Options{Mux: b.mux, ClusterID: clusterID, Image: cluster.Image, Voters: cluster.VoterAddresses,
 		Brokers: toBrokers, Controllers: toControllers, Clock: time.Now, Logger: b.log}
-	peercheck.Serve(o, b.listeners)
+	peercheck.Serve(o, b.listeners, settings.Controllers(c).Voters)
 	n := noderpc.Connect(o)
 	b.stops.call(closeWebUI, n.Stop) // a pending long poll would delay the shutdown of the controller's server
 	b.stops.call(closeListeners, n.Close)

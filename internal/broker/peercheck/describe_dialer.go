@@ -36,14 +36,16 @@ type dialerResponse struct {
 }
 
 // Serve lets the checks of other nodes ask how this running node connects to their listeners.
-func Serve(o noderpc.Options, set *listeners.Set) {
+func Serve(o noderpc.Options, set *listeners.Set, staticVoters map[int32]string) {
 	describeDialer.Handle(o.Mux, func(_ context.Context, q dialerRequest) (r dialerResponse, _ error) {
 		var d *peer.Dialer
-		var voterHost string
 		switch q.Listener {
 		case o.Controllers.Name:
 			d = o.Controllers.Dialer
-			voterHost, _, _ = net.SplitHostPort(o.Voters()[q.Node])
+			// In a static quorum, this node uses the address in its own config, whatever the voter advertises.
+			if address := staticVoters[q.Node]; address != "" && address == o.Voters()[q.Node] {
+				q.Host, _, _ = net.SplitHostPort(address)
+			}
 		case o.Brokers.Name:
 			d = o.Brokers.Dialer
 		}
@@ -53,8 +55,7 @@ func Serve(o noderpc.Options, set *listeners.Set) {
 		if d.TLS != nil {
 			r.TLS, r.Chains = true, keystore.ChainsOf(d.TLS(q.Host))
 		}
-		// This node may know a voter by another name, or the voter may be about to change its address.
-		if err := q.verify(d, q.Host); err != nil && (voterHost == "" || q.verify(d, voterHost) != nil) {
+		if err := q.verify(d); err != nil {
 			r.Rejection = err.Error()
 		}
 		if d.SASL != nil {
@@ -73,12 +74,12 @@ func newDialerRequest(l *listeners.Listener, own target) dialerRequest {
 	return q
 }
 
-// verify returns an error if a dialer that connects to host would reject every certificate of the listener.
-func (q dialerRequest) verify(d *peer.Dialer, host string) error {
+// verify returns an error if a dialer would reject every certificate of the listener.
+func (q dialerRequest) verify(d *peer.Dialer) error {
 	if d.TLS == nil {
 		return nil
 	}
-	return keystore.VerifyAny(d.TLS(host), q.Chains)
+	return keystore.VerifyAny(d.TLS(q.Host), q.Chains)
 }
 
 // askPeer returns nil if a peer runs Kafka or an older release, or connects to another listener.

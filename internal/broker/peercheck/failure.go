@@ -36,6 +36,7 @@ const (
 	PeerMechanism  // the node's own listener does not enable the mechanism of a peer
 	UsersNotLoaded // a controller without metadata rejects a SCRAM user
 	WrongCredentials
+	PeerUser // the node's own listener lacks the PLAIN user of a peer
 	Starting
 	WrongCluster
 	NotAuthorized
@@ -113,19 +114,25 @@ func (p probe) setting() string {
 	case WrongMechanism:
 		return s.Key(p.mechanismKey) + ", and sasl.enabled.mechanisms on " + p.name
 	case WrongCredentials, UsersNotLoaded:
-		if login := s.OfMechanism(s.Text(p.mechanismKey)); login.Own("sasl.jaas.config") {
-			return login.OwnKey("sasl.jaas.config")
-		}
-		return "the KafkaServer section of the JAAS file"
+		return p.jaasSetting(s.Text(p.mechanismKey))
+	case PeerUser:
+		return p.jaasSetting("PLAIN")
 	case WrongCluster:
 		return p.source + ", and cluster.id in meta.properties"
 	case NotAuthenticated: // adding the anonymous user to super.users would give everyone full access
 		if p.usesTLS {
-			return s.Key("ssl.client.auth")
+			return s.Key("ssl.client.auth") + " and " + truststore
 		}
 		return p.listener + " in listener.security.protocol.map"
 	case NotAuthorized, OnlyOthersAuthorized:
 		return "super.users on " + p.name
 	}
 	return ""
+}
+
+func (ch channel) jaasSetting(mechanism string) string {
+	if login := ch.settings.OfMechanism(mechanism); login.Own("sasl.jaas.config") {
+		return login.OwnKey("sasl.jaas.config")
+	}
+	return "the KafkaServer section of the JAAS file"
 }

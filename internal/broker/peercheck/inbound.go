@@ -8,6 +8,7 @@ import (
 	"tidemark/internal/human"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
+	"tidemark/internal/security/sasl"
 )
 
 // This file decides whether the peers could connect to the node, from what they have reported.
@@ -62,11 +63,11 @@ func (p probe) principalOn(l *listeners.Listener) (_ auth.Principal, known bool)
 	switch {
 	case p.inbound == nil:
 		return auth.Principal{}, false
-	case l.SASL == nil && (len(p.inbound.Chains) == 0 || !p.asksForCertificates()):
+	case l.SASL == nil && (l.TLS == nil || l.Stores().CheckClient(p.inbound.Chains) != nil):
 		return auth.Anonymous, true
 	case l.SASL != nil:
 		return auth.Principal{Type: auth.Anonymous.Type, Name: p.inbound.User}, p.inbound.User != ""
-	case len(p.inbound.Chains) != 1 || len(p.inbound.Chains[0]) == 0:
+	case len(p.inbound.Chains) != 1:
 		return auth.Principal{}, false
 	}
 	return p.principalOf(l, p.inbound.Chains[0][0])
@@ -82,13 +83,16 @@ func (p probe) checkConnection(l *listeners.Listener) *Failure {
 		return failf(WrongProtocol, "%s connects to listener %s with another security protocol.", p.name, l.Name)
 	case r.Rejection != "":
 		return failf(NotTrustedByPeer, "%s would not connect to listener %s: %s.", p.name, l.Name, r.Rejection)
-	case r.TLS:
+	case r.TLS && l.Stores().RequiresCertificate():
 		if err := l.Stores().CheckClient(r.Chains); err != nil {
 			return failf(PeerCertificate, "listener %s would reject %s: %v.", l.Name, p.name, err)
 		}
 	}
 	if r.Mechanism != "" && l.Mechanism(r.Mechanism) == nil {
 		return failf(PeerMechanism, "listener %s does not enable %s, which %s uses.", l.Name, r.Mechanism, p.name)
+	}
+	if r.User != "" && sasl.LacksPlainUser(l.Mechanism(r.Mechanism), r.User) {
+		return failf(PeerUser, "listener %s has no PLAIN user %s, as which %s logs in.", l.Name, r.User, p.name)
 	}
 	return nil
 }

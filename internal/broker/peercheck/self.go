@@ -47,8 +47,8 @@ func (c *checker) tryOwnCredentials(ctx context.Context, l *listeners.Listener, 
 	p := probe{target: own, failure: c.checkOwnListener(ctx, l, own, peers)}
 	// A truststore or a list of PLAIN users may cover only the other nodes.
 	allResponded := !slices.ContainsFunc(peers, func(p probe) bool { return p.inbound == nil })
-	switch q := newDialerRequest(l, own); {
-	case p.failedWith(OwnCertificate) && allResponded && q.verify(own.dialer, q.Host) != nil:
+	switch {
+	case p.failedWith(OwnCertificate) && allResponded && newDialerRequest(l, own).verify(own.dialer) != nil:
 		p.inconclusive = true // the peers' truststores decide
 	case p.failedWith(OwnCertificate), p.failedWith(WrongCredentials) && own.dialer.SASL.Name() == "PLAIN":
 		p.inconclusive = c.probe(ctx, own).failure != nil // a mistake if the running node accepts these credentials

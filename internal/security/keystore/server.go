@@ -81,13 +81,13 @@ func (s *Server) verifyClient(state tls.ConnectionState) error {
 	return nil
 }
 
-// CheckClient returns an error if the listener requires a client certificate, and would accept none of the chains.
+// RequiresCertificate reports whether the listener rejects a client that [Server.CheckClient] does not accept.
+func (s *Server) RequiresCertificate() bool { return s.config.ClientAuth == tls.RequireAnyClientCert }
+
+// CheckClient returns an error unless the listener would identify a client by one of its chains.
 func (s *Server) CheckClient(chains []Chain) error {
-	switch {
-	case s.config.ClientAuth != tls.RequireAnyClientCert:
-		return nil
-	case len(chains) == 0:
-		return errors.New("the client has no certificate")
+	if len(chains) == 0 || s.config.ClientAuth == tls.NoClientCert {
+		return errors.New("the client sends no certificate")
 	}
 	return VerifyAny(s.config, chains)
 }

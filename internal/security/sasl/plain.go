@@ -20,6 +20,13 @@ func Plain(passwords map[string]string) Mechanism {
 	return p
 }
 
+// LacksPlainUser reports whether m is the mechanism PLAIN, and has no password for a user.
+func LacksPlainUser(m Mechanism, user string) bool {
+	p, isPlain := m.(plain)
+	_, known := p[user]
+	return isPlain && !known
+}
+
 // Start implements [Mechanism].
 func (p plain) Start() Exchange { return p }
 
