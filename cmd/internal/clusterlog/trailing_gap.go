@@ -1,8 +1,10 @@
 package clusterlog
 
 import (
+	"cmp"
 	"errors"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/offline/scan"
@@ -35,7 +37,7 @@ func (s session) confirmsGap(r route, q fetchQuery) bool {
 // leaves no room for a later one. It works without FindRanges, but reads the whole local log. The result is also false
 // if the first segment still holds batches below the log start offset, because no fetch returns them.
 func (s session) sizeConfirmsGap(from int64) bool {
-	leader, size := s.localSize()
+	leader, size, _ := s.localSize()
 	if size <= 0 { // a broker without disks may report 0 for any log
 		return false
 	}
@@ -56,29 +58,30 @@ func (s session) sizeConfirmsGap(from int64) bool {
 		}
 		return nil
 	}, (*omission).asError)
-	leaderAfter, sizeAfter := s.localSize()
+	leaderAfter, sizeAfter, _ := s.localSize()
 	return err == nil && counted == size && sizeAfter == size && leaderAfter == leader
 }
 
-// ReportsSize reports whether the leader states a size for the log, against which a possible gap is checked.
-func (p *Partition) ReportsSize() bool {
-	_, size := p.newSession().localSize()
-	return size > 0
+// HasNoSize reports whether a healthy leader gives this user no size against which a possible gap can be checked.
+func (p *Partition) HasNoSize() bool {
+	_, size, err := p.newSession().localSize()
+	return size == 0 && (err == nil || errors.Is(err, errUnsupported))
 }
 
 // localSize returns the leader and the bytes of its local segments. The size is 0 if it is unknown, as it is to a user
-// without Describe permission on the cluster.
-func (s session) localSize() (leader route, size int64) {
+// without Describe permission on the cluster. The error may also be that of any of the leader's log directories.
+func (s session) localSize() (leader route, size int64, _ error) {
 	leader, err := s.cluster.routeTo(s.name)
 	if err != nil {
-		return leader, 0
+		return leader, 0, err
 	}
 	response, err := send[*kmsg.DescribeLogDirsResponse](leader.broker, &kmsg.DescribeLogDirsRequest{
 		Topics: []kmsg.DescribeLogDirsRequestTopic{{Topic: s.name.Topic, Partitions: []int32{s.name.Partition}}}})
 	if err != nil {
-		return leader, 0
+		return leader, 0, err
 	}
 	for _, dir := range response.Dirs {
+		err = cmp.Or(err, kerr.ErrorForCode(dir.ErrorCode))
 		for _, t := range dir.Topics {
 			for _, p := range t.Partitions {
 				if t.Topic == s.name.Topic && p.Partition == s.name.Partition && !p.IsFuture {
@@ -87,7 +90,7 @@ func (s session) localSize() (leader route, size int64) {
 			}
 		}
 	}
-	return leader, size
+	return leader, size, err
 }
 
 func (p *Partition) reportTrailingGap(from, to int64) {

@@ -98,8 +98,9 @@ func (c *copier) advise(failed *partition, err error) {
 func (c *copier) acceptGaps(first *partition) bool {
 	accepted := false
 	switch {
-	case slices.ContainsFunc(c.partitions, func(p *partition) bool { return p.unconfirmed && p.log.ReportsSize() }):
-		c.env.Advise("the copy may be incomplete: the batches that were read do not add up to the size of the log")
+	case slices.ContainsFunc(c.partitions, func(p *partition) bool { return p.unconfirmed && !p.log.HasNoSize() }):
+		c.env.Advise("the copy may be incomplete: the size of the log does not confirm a gap, so either records are " +
+			"missing, or its first segment still holds records that DeleteRecords has removed")
 	case first.log.IsCompacted():
 		accepted = true
 		c.env.Advise("topic %s is compacted, so the unconfirmed offsets are probably an offset gap", c.topic)
