@@ -25,6 +25,7 @@ func TestClusterCommandFollowsTheCluster(t *testing.T) {
 		"erased repeatedly": operationWithRepeatedlyErasedJournal, "erased after a kill": operationKilledAndErased,
 		"planned by both": operationPlannedByBoth, "config changes": operationChangingFewConfigs, "0.4.0": operationOfRelease,
 		"space freed late": moveAfterDeletionOfCanceledReplica, "full after a kill": moveResumedOnFullDisks,
+		"cordoned after a kill": moveResumedWithoutDestinations,
 	} {
 		t.Run(name, func(t *testing.T) { run(t, fourBrokers, operate(test)) })
 	}
@@ -84,6 +85,17 @@ func moveResumedOnFullDisks(_ *testing.T, _ *cluster.Cluster, o clusterOperator)
 	o.start(removeFourth+" --apply").want(1, "only the running moves", "canceled the move", "not enough disk space")
 	o.wantReplicas(4, 1)
 	o.wantState("", []string{"orders"})
+}
+
+func moveResumedWithoutDestinations(_ *testing.T, _ *cluster.Cluster, o clusterOperator) {
+	o.fill("orders", nil, []int32{4, 1, 2}, []int32{4, 1, 2})
+	r := o.startSlowly(removeFourth + " --max-moves 1")
+	r.kill()
+	r.want(1, "interrupted")
+	o.tool("kafka-configs", "--alter --broker 3 --add-config cordoned.log.dirs=*")
+	o.setFree(50_000, 3)
+	o.start(removeFourth+" --apply").want(1, "only the running moves", "canceled the move", "too few brokers")
+	o.wantState("3:cordoned.log.dirs=*", []string{"orders"})
 }
 
 func TestClusterCommandDoesNotWaitForKeptReplicas(t *testing.T) {

@@ -73,7 +73,7 @@ func (o operation) unmet(v *view) (ids []partitionID) {
 // plan is the planner's result, with loads that count actual instead of preferred leaders.
 type plan struct {
 	placement.Plan
-	noSpace   error         // if set, the plan has only the running moves, because the others do not fit
+	blocked   error         // if set, the plan has only the running moves, because the others cannot be planned
 	running   []move        // started by an earlier run; Plan.Bytes includes them
 	elections []partitionID // partitions that stay in place, and return to their preferred leader
 	limits    []foreignLimit
@@ -114,8 +114,9 @@ func (o operation) plan(s *snapshot, j journal) (_ *plan, err error) {
 	default:
 		p.Plan, err = placement.SetReplicationFactor(c, topics, o.factor)
 	}
-	if errors.Is(err, placement.ErrNoSpace) && len(p.running) > 0 {
-		p.Plan, p.noSpace = placement.Plan{}, err
+	// Without the journal, any other error may mean that the running moves belong to another operation.
+	if len(p.running) > 0 && err != nil && (j.command() == o.words() || errors.Is(err, placement.ErrNoSpace)) {
+		p.Plan, p.blocked = placement.Plan{}, err
 		for _, b := range c.Brokers {
 			p.Brokers = append(p.Brokers, placement.BrokerLoad{Broker: b})
 		}

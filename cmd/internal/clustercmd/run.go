@@ -92,12 +92,12 @@ func (r *runner) makePlan(s *snapshot) (*plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.noSpace != nil {
+	if p.blocked != nil {
 		if !r.apply {
-			return nil, p.noSpace
+			return nil, p.blocked
 		}
 		// If the command failed now, nothing would cancel the running moves before they fill a disk.
-		p.Warnings = append(p.Warnings, "resuming only the running moves, and planning again afterwards: "+p.noSpace.Error())
+		p.Warnings = append(p.Warnings, "resuming only the running moves, and planning again afterwards: "+p.blocked.Error())
 	}
 	if r.name == rebalance {
 		r.result.Warnings = p.Warnings
