@@ -21,8 +21,8 @@ import (
 
 const deleteRetention = 24 * time.Hour
 
-// compactedLog models the cleaner for topic "a", so that a test decides when it runs. The broker keeps every record in a
-// batch of its own, and the model removes the compacted ones from the fetch responses.
+// compactedLog models the cleaner for topic "a", so that a test decides when it runs. The broker keeps every record in
+// a batch of its own, and the model removes the compacted ones from the fetch responses.
 type compactedLog struct {
 	f *fixture
 

@@ -247,7 +247,8 @@ func (w *fixture) join(instance *string, others ...string) member {
 	w.must(kerr.ErrorForCode(joined.ErrorCode))
 	var assignment kmsg.ConsumerMemberAssignment
 	for _, topic := range append(others, w.topic) {
-		assignment.Topics = append(assignment.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: topic, Partitions: []int32{0}})
+		assignment.Topics = append(assignment.Topics,
+			kmsg.ConsumerMemberAssignmentTopic{Topic: topic, Partitions: []int32{0}})
 	}
 	synced := w.send(&kmsg.SyncGroupRequest{Group: w.group, MemberID: joined.MemberID, Generation: joined.Generation,
 		GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{

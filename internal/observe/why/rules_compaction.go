@@ -106,7 +106,8 @@ func delayedExpiry(_ *clusterState, p *partition) *Finding {
 	return newFinding(Warning, "%s keeps tombstones or transaction markers beyond delete.retention.ms, because it is "+
 		"out of sync on %s.", p, formatIDs("broker", behind)).
 		advise("They expire once every replica is in sync, so start any stopped broker and let it catch up. If a broker " +
-			"will not return, move its replicas with tidemark cluster decommission or kafka-reassign-partitions.")
+			"will not return, move its replicas with tidemark cluster decommission or kafka-reassign-partitions. A " +
+			"broker that restarts meanwhile keeps them until new writes trigger a compaction.")
 }
 
 // dirtyRatio reports a log whose dirty ratio is too low for compaction. It warns if the log has waited for twice the
