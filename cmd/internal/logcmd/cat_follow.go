@@ -74,6 +74,9 @@ type subscriber struct {
 
 func (f *subscriber) follow(in input, a catOptions) {
 	o := f.o
+	if o.live.registry != nil {
+		o.live.registry.OnOutage = func(err error) { o.env.Advise("waiting for the %v", err) }
+	}
 	f.topics, f.starts = map[string]bool{}, map[kafka.TopicPartition]int64{}
 	f.scans = map[kafka.TopicPartition]partitionScan{}
 	start := *cmp.Or(f.newScan(in.targets[0]).wanted.FromOffset, new(int64))
@@ -95,9 +98,6 @@ func (f *subscriber) follow(in input, a catOptions) {
 		}
 		s.wanted.Window, s.wanted.State = nil, cmp.Or(s.wanted.State, new(inspect.CatState))
 		f.scans[t.TopicPartition()] = s
-	}
-	if o.live.registry != nil {
-		o.live.registry.OnOutage = func(err error) { o.env.Advise("waiting for the %v", err) }
 	}
 	o.live.Follow(in.targets, a.committed(), f)
 }

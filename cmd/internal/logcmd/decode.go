@@ -54,7 +54,8 @@ func (o *options) loadSchemas(d decodeFlags, args []string, in input) (*schemas.
 	registry, err := o.schemasFromURL(urls, settings)
 	problem := err
 	if err == nil && o.live.registry.HasOtherContexts() {
-		problem = errors.New("the registry has several contexts; to select one, end its URL with /contexts/.NAME")
+		problem = errors.New("the registry has several contexts; to select one, end its URL with /contexts/.NAME, " +
+			"or pass the URL as --schemas for the default context")
 	}
 	// An application's config file may name a registry that only the application can reach. The topic has all contexts.
 	if problem != nil && d.schemas == "" {
@@ -68,7 +69,8 @@ func (o *options) loadSchemas(d decodeFlags, args []string, in input) (*schemas.
 		}
 	}
 	if problem != nil && err == nil {
-		fmt.Fprintln(o.env.Stderr, "warning: using only the default context:", problem)
+		fmt.Fprintln(o.env.Stderr, "warning: using only the default context of the schema registry; to select another, "+
+			"end its URL with /contexts/.NAME")
 	}
 	return registry, err
 }

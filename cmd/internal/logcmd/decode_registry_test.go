@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"path"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -123,7 +124,9 @@ func TestSchemasFromARegistry(t *testing.T) {
 func TestFollowWaitsForTheRegistryUnlessItsFailureIsPermanent(t *testing.T) {
 	var requests atomic.Int32
 	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasSuffix(r.URL.Path, "/ids/7") && requests.Add(1) <= 5 {
+		// The outage begins with the request for schema 7, and schema 8 never works.
+		if down := (path.Base(r.URL.Path) == "7" || requests.Load() > 0) && requests.Add(1) <= 4; down ||
+			path.Base(r.URL.Path) == "8" {
 			panic(http.ErrAbortHandler)
 		}
 		serveRegistry(w, r)
@@ -134,7 +137,7 @@ func TestFollowWaitsForTheRegistryUnlessItsFailureIsPermanent(t *testing.T) {
 		must.Succeed(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Key: r.Key}).FirstErr())
 	}
 	url := strings.Replace(registry.URL, "//", "//"+registryUser+"@", 1) + "/api"
-	out := expectLog(t, "cat --follow --schemas "+url+cluster, 2, "waiting for the schema registry", "GET /schemas/ids/8")
+	out := expectLog(t, "cat --follow --schemas "+url+cluster, 2, "waiting for the schema registry", "no response")
 	if !strings.Contains(out, "BLUE") {
 		t.Errorf("got %s", out)
 	}

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -59,14 +60,28 @@ var (
 
 // Get implements [schemas.GetFunc].
 func (c *Client) Get(path string, response any) error {
-	for attempt := 0; ; attempt++ {
-		err := c.getFromAny(path, response)
-		unavailable := errors.Is(err, errUnavailable)
-		waits := c.OnOutage != nil && (unavailable || errors.Is(err, errNoResponse))
-		if waits && attempt == retries {
+	err := c.getWithRetries(path, response)
+	if c.OnOutage == nil || !isOutage(err) {
+		return err
+	}
+	// A cheap request tells an outage from a request that always fails.
+	for polls := 0; await.Sleep(c.ctx, cli.Backoff(polls+1)); polls++ {
+		if !isOutage(c.getFromAny("/schemas/ids/1", new(any))) {
+			return c.getWithRetries(path, response)
+		}
+		if polls == 0 {
 			c.OnOutage(err)
 		}
-		if !waits && (!unavailable || attempt == retries) || !await.Sleep(c.ctx, firstDelay<<min(attempt, retries)) {
+	}
+	return err
+}
+
+func isOutage(err error) bool { return errors.Is(err, errUnavailable) || errors.Is(err, errNoResponse) }
+
+func (c *Client) getWithRetries(path string, response any) error {
+	for attempt := 0; ; attempt++ {
+		err := c.getFromAny(path, response)
+		if !errors.Is(err, errUnavailable) || attempt == retries || !await.Sleep(c.ctx, firstDelay<<attempt) {
 			return err
 		}
 	}
@@ -111,6 +126,8 @@ func (s server) get(ctx context.Context, path string, into any) error {
 	response, err := s.transport.RoundTrip(request)
 	if errors.As(err, new(*tls.CertificateVerificationError)) {
 		return fmt.Errorf("%w; for a private CA, set %sssl.ca.location in the file of --command-config", err, prefix)
+	} else if alert, ok := errors.AsType[*net.OpError](err); ok && alert.Op == "remote error" {
+		return fmt.Errorf("it rejected the TLS handshake (%w); check %sssl.*", alert.Err, prefix)
 	} else if err != nil {
 		return fmt.Errorf("%w: %w", errNoResponse, err)
 	}

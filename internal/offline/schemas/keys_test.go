@@ -75,7 +75,8 @@ func TestLookUpKey(t *testing.T) {
 }
 
 func TestOnlyADefaultValueMatchesAnEmptyMessage(t *testing.T) {
-	for field, text := range map[string]string{"string": "0", "int64": "1", "google.protobuf.Int32Value": "0"} {
+	for field, text := range map[string]string{"string": "0", "int64": "1", "optional int64": "0",
+		"google.protobuf.Int32Value": "0"} {
 		r := registryOf(schema{ID: 1, Subject: "t-key", SchemaType: "PROTOBUF", Schema: "message K { " + field + " f = 1; }"})
 		if k := r.LookUpKey("t", text); slices.Contains(k.JSON, "{}") {
 			t.Errorf("%s %s: got %q", field, text, k.JSON)

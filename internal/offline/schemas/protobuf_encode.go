@@ -21,7 +21,7 @@ func (s *protoSchema) onlyField() string {
 func (s *protoSchema) omitsOnlyField(text string) bool {
 	for _, f := range s.file.nested[0].fields {
 		switch {
-		case f.repeated, f.isMap(), f.oneof != "":
+		case f.labeled, f.oneof != "": // such a field is written whenever it is set
 		case f.typ != nil:
 			return f.typ.fields == nil && f.typ.symbols[0] == text
 		case f.typeName == "string", f.typeName == "bytes":
@@ -29,7 +29,7 @@ func (s *protoSchema) omitsOnlyField(text string) bool {
 		case f.typeName == "bool":
 			return text == "false"
 		default:
-			return text == "0"
+			return text == "0" || text == `"0"`
 		}
 	}
 	return false

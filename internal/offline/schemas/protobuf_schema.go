@@ -42,6 +42,7 @@ type protoField struct {
 	name, typeName, oneof string
 	number                uint64
 	repeated              bool
+	labeled               bool       // optional, required or repeated
 	scope                 string     // where the search for typeName starts
 	extends               string     // the message that an extension belongs to
 	typ                   *protoType // nil for a scalar, and for a type that no schema declares
@@ -99,7 +100,8 @@ func (s *protoSchema) addElements(t *protoType, parent ast.CompositeNode, block 
 	for _, e := range parent.Children() {
 		switch e := e.(type) {
 		case *ast.FieldNode:
-			s.addField(t, block, e.Name.Val, nameOf(e.FldType), e.Tag.Val).repeated = e.Label.Repeated
+			f := s.addField(t, block, e.Name.Val, nameOf(e.FldType), e.Tag.Val)
+			f.repeated, f.labeled = e.Label.Repeated, e.Label.IsPresent()
 		case *ast.MapFieldNode:
 			entry := s.addMessage(t, e.Name.Val+impliedEntry)
 			entry.isEntry = true
