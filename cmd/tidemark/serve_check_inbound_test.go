@@ -79,6 +79,21 @@ func TestCheckVerifiesHowABrokerConnects(t *testing.T) {
 	}
 }
 
+func TestCheckAcceptsTheNameOfABootstrapServer(t *testing.T) {
+	brokertest.Simulate(t, func(t *testing.T) {
+		ca := certs.NewCA(t)
+		nodes := securedTrio(t, ca)[:1]
+		n, stores := nodes[0], ca.Settings(t, certs.PEM, ca.Issue(t, "node", func(r *certs.Request) { r.IPAddresses = nil }))
+		n.Options = changed(n.Options, props{staticVoters: "0@" + n.Address, "tidemark.controller.open": "true",
+			"listener.name.controller.ssl.keystore.location": stores["ssl.keystore.location"]})
+		nodes.Start()
+		defer brokertest.Stop(t, must.Value(brokertest.TryStart(t, changed(newBrokerOf(t, n.Options),
+			props{staticVoters: "", "controller.quorum.bootstrap.servers": "localhost:9100"}))))
+		time.Sleep(time.Second)
+		expectCheck(t, n.Options, nil, 0, "accepted: broker 7")
+	})
+}
+
 func TestCheckTreatsAnUntrustedBrokerAsAnonymous(t *testing.T) {
 	brokertest.Simulate(t, func(t *testing.T) {
 		const truststore = "listener.name.controller.ssl.truststore.location"

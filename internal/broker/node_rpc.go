@@ -18,7 +18,16 @@ func startNodeRPC(b *baseNode, clusterID string, cluster *quorum.Observer, broke
 	toControllers := noderpc.Listener{Name: c.ControllerListenerNames[0], Dialer: controllers}
 	o := noderpc.Options{Mux: b.mux, ClusterID: clusterID, Image: cluster.Image, Voters: cluster.VoterAddresses,
 		Brokers: toBrokers, Controllers: toControllers, Clock: time.Now, Logger: b.log}
-	peercheck.Serve(o, b.listeners, settings.Controllers(c).Voters)
+	peercheck.Serve(o, b.listeners, func(voter int32, advertised string) []string {
+		switch remote := settings.Controllers(c); {
+		case cluster.KRaftVersion() > 0:
+			return []string{advertised}
+		case remote.Voters[voter] != "":
+			return []string{remote.Voters[voter]}
+		default: // the bootstrap servers need not include every voter
+			return append([]string{advertised}, remote.Bootstrap...)
+		}
+	})
 	n := noderpc.Connect(o)
 	b.stops.call(closeWebUI, n.Stop) // a pending long poll would delay the shutdown of the controller's server
 	b.stops.call(closeListeners, n.Close)

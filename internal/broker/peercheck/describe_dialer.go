@@ -22,7 +22,7 @@ const describeDialer noderpc.Kind[dialerRequest, dialerResponse] = "describe-dia
 type dialerRequest struct {
 	Node     int32            `json:"node"`
 	Listener string           `json:"listener"`
-	Host     string           `json:"host"`
+	Address  string           `json:"address"` // as advertised
 	Chains   []keystore.Chain `json:"chains"`
 }
 
@@ -35,17 +35,15 @@ type dialerResponse struct {
 	User      string           `json:"user"`      // the PLAIN or SCRAM user, if any
 }
 
-// Serve lets the checks of other nodes ask how this running node connects to their listeners.
-func Serve(o noderpc.Options, set *listeners.Set, staticVoters map[int32]string) {
+// Serve lets the checks of other nodes ask how this running node connects to their listeners. voterAddresses returns
+// the addresses at which it may connect to a voter.
+func Serve(o noderpc.Options, set *listeners.Set, voterAddresses func(id int32, advertised string) []string) {
 	describeDialer.Handle(o.Mux, func(_ context.Context, q dialerRequest) (r dialerResponse, _ error) {
 		var d *peer.Dialer
+		addresses := []string{q.Address}
 		switch q.Listener {
 		case o.Controllers.Name:
-			d = o.Controllers.Dialer
-			// In a static quorum, this node uses the address in its own config, whatever the voter advertises.
-			if address := staticVoters[q.Node]; address != "" && address == o.Voters()[q.Node] {
-				q.Host, _, _ = net.SplitHostPort(address)
-			}
+			d, addresses = o.Controllers.Dialer, voterAddresses(q.Node, q.Address)
 		case o.Brokers.Name:
 			d = o.Brokers.Dialer
 		}
@@ -53,9 +51,9 @@ func Serve(o noderpc.Options, set *listeners.Set, staticVoters map[int32]string)
 			return r, fmt.Errorf("it does not connect to listener %s", q.Listener)
 		}
 		if d.TLS != nil {
-			r.TLS, r.Chains = true, keystore.ChainsOf(d.TLS(q.Host))
+			r.TLS, r.Chains = true, keystore.ChainsOf(d.TLS(""))
 		}
-		if err := q.verify(d); err != nil {
+		if err := verifyServer(d, q.Chains, addresses...); err != nil {
 			r.Rejection = err.Error()
 		}
 		if d.SASL != nil {
@@ -65,32 +63,37 @@ func Serve(o noderpc.Options, set *listeners.Set, staticVoters map[int32]string)
 	})
 }
 
-func newDialerRequest(l *listeners.Listener, own target) dialerRequest {
-	q := dialerRequest{Node: own.id, Listener: own.listener}
-	q.Host, _, _ = net.SplitHostPort(own.address)
+func chainsOf(l *listeners.Listener) []keystore.Chain {
 	if stores := l.Stores(); stores != nil {
-		q.Chains = stores.Chains()
+		return stores.Chains()
 	}
-	return q
+	return nil
 }
 
-// verify returns an error if a dialer would reject every certificate of the listener.
-func (q dialerRequest) verify(d *peer.Dialer) error {
+// verifyServer returns an error if a dialer would reject every chain at every address.
+func verifyServer(d *peer.Dialer, chains []keystore.Chain, addresses ...string) (err error) {
 	if d.TLS == nil {
 		return nil
 	}
-	return keystore.VerifyAny(d.TLS(q.Host), q.Chains)
+	for _, address := range addresses {
+		host, _, _ := net.SplitHostPort(address)
+		if err = keystore.VerifyAny(d.TLS(host), chains); err == nil {
+			break
+		}
+	}
+	return err
 }
 
 // askPeer returns nil if a peer runs Kafka or an older release, or connects to another listener.
 func (c *checker) askPeer(ctx context.Context, conn *peer.Conn, p *probe, about channel) *dialerResponse {
-	l, own := c.ownListener(about)
+	l, _ := c.ownListener(about)
 	if l == nil || p.id == c.self || p.clusterID == "" {
 		return nil
 	}
 	mux := noderpc.NewMux(c.self)
 	mux.Connect(connTransport{conn, p, int32(c.Timeout.Milliseconds())})
-	response, err := describeDialer.Call(ctx, mux, p.id, newDialerRequest(l, own))
+	response, err := describeDialer.Call(ctx, mux, p.id,
+		dialerRequest{Node: c.self, Listener: l.Name, Address: l.Advertised.Address(), Chains: chainsOf(l)})
 	if err != nil {
 		return nil
 	}

@@ -104,7 +104,7 @@ func (p probe) setting() string {
 	case OwnCertificate:
 		return keystore + ", and " + truststore + " on " + p.name
 	case NotTrustedByPeer:
-		return keystore + ", and the truststore of that peer"
+		return keystore + ", and that peer's truststore and address for this node"
 	case PeerCertificate:
 		return s.Key("ssl.client.auth") + " and " + truststore + ", and the keystore of that peer"
 	case PeerMechanism:

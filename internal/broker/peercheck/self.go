@@ -48,7 +48,7 @@ func (c *checker) tryOwnCredentials(ctx context.Context, l *listeners.Listener, 
 	// A truststore or a list of PLAIN users may cover only the other nodes.
 	allResponded := !slices.ContainsFunc(peers, func(p probe) bool { return p.inbound == nil })
 	switch {
-	case p.failedWith(OwnCertificate) && allResponded && newDialerRequest(l, own).verify(own.dialer) != nil:
+	case p.failedWith(OwnCertificate) && allResponded && verifyServer(own.dialer, chainsOf(l), own.address) != nil:
 		p.inconclusive = true // the peers' truststores decide
 	case p.failedWith(OwnCertificate), p.failedWith(WrongCredentials) && own.dialer.SASL.Name() == "PLAIN":
 		p.inconclusive = c.probe(ctx, own).failure != nil // a mistake if the running node accepts these credentials
