@@ -62,14 +62,17 @@ func (s session) sizeConfirmsGap(from int64) bool {
 	return err == nil && counted == size && sizeAfter == size && leaderAfter == leader
 }
 
-// HasNoSize reports whether a healthy leader gives this user no size against which a possible gap can be checked.
-func (p *Partition) HasNoSize() bool {
+// HasSize reports whether the leader gives this user a size against which a possible gap can be checked.
+func (p *Partition) HasSize() (bool, error) {
 	_, size, err := p.newSession().localSize()
-	return size == 0 && (err == nil || errors.Is(err, errUnsupported))
+	if errors.Is(err, errUnsupported) {
+		return false, nil
+	}
+	return size > 0, err
 }
 
 // localSize returns the leader and the bytes of its local segments. The size is 0 if it is unknown, as it is to a user
-// without Describe permission on the cluster. The error may also be that of any of the leader's log directories.
+// without Describe permission on the cluster. It fails if the log may be in an offline directory.
 func (s session) localSize() (leader route, size int64, _ error) {
 	leader, err := s.cluster.routeTo(s.name)
 	if err != nil {
@@ -85,12 +88,12 @@ func (s session) localSize() (leader route, size int64, _ error) {
 		for _, t := range dir.Topics {
 			for _, p := range t.Partitions {
 				if t.Topic == s.name.Topic && p.Partition == s.name.Partition && !p.IsFuture {
-					size += p.Size
+					return leader, p.Size, nil
 				}
 			}
 		}
 	}
-	return leader, size, err
+	return leader, 0, err
 }
 
 func (p *Partition) reportTrailingGap(from, to int64) {

@@ -43,7 +43,7 @@ warns that a retry may duplicate records.
 If Kafka returns no records for the last local offsets until --timeout, the command confirms an
 offset gap by the size of the log, which needs Describe permission on the source cluster. If
 that fails, it reports the offsets as unconfirmed, copies the other partitions and keeps its
-progress. This is an error unless the source topic is compacted and its size is unavailable.
+progress. This is an error unless the topic is compacted and its leader reports no size.
 
 Each config file can also supply its address. The file in TIDEMARK_COMMAND_CONFIG describes the
 default target. For an address on the command line, it is used only if it lists that address.
