@@ -52,8 +52,10 @@ func read(name string, translate func(*File) error) (*File, error) {
 }
 
 // UnusedCredentials returns warnings about the credentials and stores that security.protocol leaves without effect.
+// It covers only Java's keys.
 func UnusedCredentials(settings map[string]string) []string {
 	f := File{Settings: maps.Clone(settings)}
+	maps.DeleteFunc(f.Settings, func(key, _ string) bool { return matches(key, librdkafkaKeys) })
 	f.ignoreUnusedCredentials()
 	return f.Warnings
 }
