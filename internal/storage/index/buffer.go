@@ -9,13 +9,13 @@ import (
 const maxBufferedBytes = 64 << 10
 
 // entryBuffer holds the entries that follow those in the file. Readers do not see them until they are written.
-type entryBuffer[E any] struct {
+type entryBuffer struct {
 	data []byte
-	last E
+	last keys
 }
 
 // extend is like write for a function that only calls buffer. The state that fn gets includes the buffered entries.
-func (t *table[E]) extend(fn func(s state[E]) error) error {
+func (t *table) extend(fn func(s state) error) error {
 	t.wmu.Lock()
 	defer t.wmu.Unlock()
 	s, err := t.loadLocked()
@@ -28,7 +28,7 @@ func (t *table[E]) extend(fn func(s state[E]) error) error {
 	return t.writeAfter(s)
 }
 
-func (t *table[E]) withBuffered(s state[E]) state[E] {
+func (t *table) withBuffered(s state) state {
 	if size := int64(len(t.buffered.data)); size > 0 {
 		s.n += size / t.entrySize
 		s.last, s.sizeBytes = t.buffered.last, max(s.sizeBytes, s.n*t.entrySize)
@@ -36,22 +36,22 @@ func (t *table[E]) withBuffered(s state[E]) state[E] {
 	return s
 }
 
-// buffer adds an entry in memory. The caller holds wmu.
-func (t *table[E]) buffer(e E) {
+// buffer adds an entry in memory, and returns its bytes for the caller to fill. The caller holds wmu.
+func (t *table) buffer(k keys) []byte {
 	b := &t.buffered
 	at := len(b.data)
-	b.data, b.last = append(b.data, make([]byte, t.entrySize)...), e
-	e.encode(b.data[at:], t.o.BaseOffset)
+	b.data, b.last = append(b.data, make([]byte, t.entrySize)...), k
+	return b.data[at:]
 }
 
 // WriteBuffered writes the buffered entries with one system call. If that fails, they are dropped.
-func (t *table[E]) WriteBuffered() error {
+func (t *table) WriteBuffered() error {
 	t.wmu.Lock()
 	defer t.wmu.Unlock()
 	return t.writeBufferedLocked()
 }
 
-func (t *table[E]) writeBufferedLocked() error {
+func (t *table) writeBufferedLocked() error {
 	if len(t.buffered.data) == 0 {
 		return nil
 	}
@@ -59,9 +59,9 @@ func (t *table[E]) writeBufferedLocked() error {
 }
 
 // writeAfter writes the buffered entries after those of s, and publishes them. The caller holds wmu.
-func (t *table[E]) writeAfter(s state[E]) error {
+func (t *table) writeAfter(s state) error {
 	data, next := t.buffered.data, t.withBuffered(s)
-	t.buffered = entryBuffer[E]{}
+	t.buffered = entryBuffer{}
 	if _, err := t.file.WriteAt(data, s.n*t.entrySize); err != nil {
 		return fmt.Errorf("append to index: %w", err)
 	}
@@ -74,23 +74,23 @@ func (t *table[E]) writeAfter(s state[E]) error {
 }
 
 // Savepoint is the state of an index before an append.
-type Savepoint[E any] struct {
-	state state[E]
+type Savepoint struct {
+	state state
 	sums  checksums
 }
 
 // Savepoint returns the current state, without the buffered entries.
-func (t *table[E]) Savepoint() Savepoint[E] {
+func (t *table) Savepoint() Savepoint {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return Savepoint[E]{t.st, t.sums}
+	return Savepoint{t.st, t.sums}
 }
 
 // Undo drops the entries that were added since a savepoint, at which the index must have been loaded. It does no I/O.
-func (t *preallocatedTable[E]) Undo(p Savepoint[E]) {
+func (t *preallocatedTable) Undo(p Savepoint) {
 	t.wmu.Lock()
 	defer t.wmu.Unlock()
-	t.buffered = entryBuffer[E]{}
+	t.buffered = entryBuffer{}
 	p.state.generation, p.sums.pages = t.o.Pages.NewGeneration(), slices.Clip(p.sums.pages)
 	t.shrinkTo(p.state, p.sums)
 }

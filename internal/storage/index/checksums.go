@@ -53,10 +53,10 @@ func (c checksums) mismatch(data []byte, pos, pageSize int64) int64 {
 	return -1
 }
 
-func (t *table[E]) pageSize() int64 { return t.perPage * t.entrySize }
+func (t *table) pageSize() int64 { return t.perPage * t.entrySize }
 
 // readPages returns the entries of s in up to count pages, bypassing the cache. It uses buf if that is large enough.
-func (t *table[E]) readPages(buf []byte, s state[E], first, count int64) ([]byte, error) {
+func (t *table) readPages(buf []byte, s state, first, count int64) ([]byte, error) {
 	sums, size := t.Savepoint().sums, s.n*t.entrySize
 	from, to := first*t.pageSize(), (first+count)*t.pageSize()
 	n := min(to, max(size, sums.size)) - from // the last checksum may cover entries appended since s
@@ -69,7 +69,7 @@ func (t *table[E]) readPages(buf []byte, s state[E], first, count int64) ([]byte
 
 // VerifyPrefix takes the first bytes of a trimmed file, which the caller has read by itself. It returns a *CorruptError
 // if they differ from what the index has seen before, and otherwise expects them in later reads.
-func (t *table[E]) VerifyPrefix(data []byte) error {
+func (t *table) VerifyPrefix(data []byte) error {
 	now := t.Savepoint()
 	if now.state.loaded { // a truncation may have preallocated the file again
 		data = data[:min(int64(len(data)), now.state.n*t.entrySize)]
@@ -77,7 +77,7 @@ func (t *table[E]) VerifyPrefix(data []byte) error {
 	return t.verify(now.state, now.sums, data[:int64(len(data))/t.entrySize*t.entrySize], 0)
 }
 
-func (t *table[E]) verify(s state[E], sums checksums, data []byte, pos int64) error {
+func (t *table) verify(s state, sums checksums, data []byte, pos int64) error {
 	if at := sums.mismatch(data, pos, t.pageSize()); at >= 0 {
 		return &CorruptError{Name: t.Name(), Entry: at / t.entrySize, Kind: Changed, Reason: "its page has changed on disk"}
 	}

@@ -24,7 +24,7 @@ const Unknown = math.MinInt64
 const remoteCacheBytes = 64 << 10
 
 // prefetch downloads pages of a remote index. Reading them without it would trigger read-ahead.
-func (r *reader[E]) prefetch(pages pageRange) error {
+func (r *reader) prefetch(pages pageRange) error {
 	t := r.t
 	if t.o.Remote == nil || pages.len() == 0 {
 		return nil
@@ -33,7 +33,7 @@ func (r *reader[E]) prefetch(pages pageRange) error {
 }
 
 // lastOf returns the last entry of a non-empty index. A remote index reads it on demand.
-func (t *table[E]) lastOf(s state[E]) (E, error) {
+func (t *table) lastOf(s state) (keys, error) {
 	if t.o.Remote == nil {
 		return s.last, nil
 	}

@@ -16,26 +16,26 @@ const (
 	numberSize  = 8
 )
 
-func (q *search[E]) loadSamples() samples {
+func (q *search) loadSamples() samples {
 	data, _ := q.t.o.Pages.find(pageKey{q.s.generation, samplesPage}, 0)
 	return data
 }
 
 // narrowBySamples narrows the search until no sample lies between lo and hi. It returns the position in known at which
 // such samples would belong.
-func (q *search[E]) narrowBySamples(known samples) int {
+func (q *search) narrowBySamples(known samples) int {
 	size := numberSize + int(q.t.entrySize)
 	return size * sort.Search(len(known)/size, func(k int) bool {
 		sample := known[k*size:]
 		i := int64(binary.BigEndian.Uint64(sample))
-		q.narrow(bound[E]{i, q.t.decode(sample[numberSize:])})
+		q.narrow(bound{i, q.t.decode(sample[numberSize:])})
 		return i >= q.hi.i
 	})
 }
 
 // addSamples returns a copy of known, with the window's samples between lo and hi inserted at a position. It also
 // caches the copy. If that loses the samples of a concurrent search, a later one reads them again.
-func (q *search[E]) addSamples(known samples, at int, w window) samples {
+func (q *search) addSamples(known samples, at int, w window) samples {
 	size := q.t.entrySize
 	first, count := w.first*q.t.perPage, int64(len(w.data))/size
 	added := make(samples, 0, (w.len()+1)*(numberSize+size))

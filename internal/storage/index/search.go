@@ -5,30 +5,30 @@ package index
 // that later searches in that part of the index need a single page.
 
 // bound is an entry with its number.
-type bound[E any] struct {
+type bound struct {
 	i     int64
-	entry E
+	entry keys
 }
 
 // search looks for a target among keys that do not decrease from entry to entry.
 //
 // Only narrow moves lo and hi, and only toward each other. So even in a corrupt file the search ends, with two
 // neighbors on either side of the target.
-type search[E entry[E]] struct {
-	reader[E]
-	key    func(E) int64
+type search struct {
+	reader
+	key    func(keys) int64
 	target int64
-	lo, hi bound[E] // key(lo) ≤ target < key(hi), except for the sentinels at -1 and n
+	lo, hi bound // key(lo) ≤ target < key(hi), except for the sentinels at -1 and n
 }
 
 // search returns the last entry with a key ≤ target, and its successor. Their numbers are -1 and s.n if they do not
 // exist.
-func (t *table[E]) search(s state[E], key func(E) int64, target int64, hint Hint) (lo, hi bound[E], err error) {
-	q := search[E]{
-		reader: reader[E]{t: t, s: s}, key: key, target: target, lo: bound[E]{-1, t.before}, hi: bound[E]{s.n, t.after},
+func (t *table) search(s state, key func(keys) int64, target int64, hint Hint) (lo, hi bound, err error) {
+	q := search{
+		reader: reader{t: t, s: s}, key: key, target: target, lo: bound{-1, t.before}, hi: bound{s.n, t.after},
 	}
 	if t.o.Remote == nil {
-		q.narrow(bound[E]{s.n - 1, s.last})
+		q.narrow(bound{s.n - 1, s.last})
 	}
 	if err = q.findPage(hint); err == nil {
 		err = q.searchPage()
@@ -37,7 +37,7 @@ func (t *table[E]) search(s state[E], key func(E) int64, target int64, hint Hint
 }
 
 // narrow replaces lo or hi with b, if it lies between them.
-func (q *search[E]) narrow(b bound[E]) {
+func (q *search) narrow(b bound) {
 	switch {
 	case b.i <= q.lo.i || b.i >= q.hi.i:
 	case q.key(b.entry) <= q.target:
@@ -48,10 +48,10 @@ func (q *search[E]) narrow(b bound[E]) {
 }
 
 // remaining returns the pages with the entries between lo and hi.
-func (q *search[E]) remaining() pageRange { return q.t.pagesOf(q.lo.i+1, q.hi.i) }
+func (q *search) remaining() pageRange { return q.t.pagesOf(q.lo.i+1, q.hi.i) }
 
 // findPage narrows the search to at most one page.
-func (q *search[E]) findPage(hint Hint) error {
+func (q *search) findPage(hint Hint) error {
 	if q.remaining().len() <= 1 {
 		return nil
 	}
@@ -80,15 +80,15 @@ func (q *search[E]) findPage(hint Hint) error {
 
 // narrowByLastPage uses the last page if it is cached. Opening an index reads that page, and most consumers read near
 // the end of the log.
-func (q *search[E]) narrowByLastPage() {
+func (q *search) narrowByLastPage() {
 	page := (q.s.n - 1) / q.t.perPage
 	if data, ok := q.t.o.Pages.find(pageKey{q.s.generation, page}, 0); ok {
-		q.narrow(bound[E]{page * q.t.perPage, q.t.decode(data)})
+		q.narrow(bound{page * q.t.perPage, q.t.decode(data)})
 	}
 }
 
 // searchPage finishes with a binary search in the remaining page.
-func (q *search[E]) searchPage() error {
+func (q *search) searchPage() error {
 	if err := q.prefetch(q.remaining()); err != nil {
 		return err
 	}
@@ -98,14 +98,14 @@ func (q *search[E]) searchPage() error {
 		if err != nil {
 			return err
 		}
-		q.narrow(bound[E]{mid, e})
+		q.narrow(bound{mid, e})
 	}
 	return nil
 }
 
 // floor returns the last entry with a key ≤ target, or false if there is none.
-func (t *table[E]) floor(key func(E) int64, target int64, hint Hint) (e E, ok bool, err error) {
-	err = t.read(func(s state[E]) error {
+func (t *table) floor(key func(keys) int64, target int64, hint Hint) (e keys, ok bool, err error) {
+	err = t.read(func(s state) error {
 		lo, _, err := t.search(s, key, target, hint)
 		e, ok = lo.entry, lo.i >= 0
 		return err
@@ -114,8 +114,8 @@ func (t *table[E]) floor(key func(E) int64, target int64, hint Hint) (e E, ok bo
 }
 
 // higher returns the first entry with a key > target, or false if there is none.
-func (t *table[E]) higher(key func(E) int64, target int64) (e E, ok bool, err error) {
-	err = t.read(func(s state[E]) error {
+func (t *table) higher(key func(keys) int64, target int64) (e keys, ok bool, err error) {
+	err = t.read(func(s state) error {
 		_, hi, err := t.search(s, key, target, Hint{})
 		e, ok = hi.entry, hi.i < s.n
 		return err
@@ -124,16 +124,15 @@ func (t *table[E]) higher(key func(E) int64, target int64) (e E, ok bool, err er
 }
 
 // found keeps sentinels and partial results from the caller.
-func found[E any](e E, ok bool, err error) (E, bool, error) {
+func found(e keys, ok bool, err error) (keys, bool, error) {
 	if !ok || err != nil {
-		var none E
-		return none, false, err
+		return keys{}, false, err
 	}
 	return e, true, nil
 }
 
 // countBelow returns the number of entries whose offset is below the given one.
-func (t *table[E]) countBelow(s state[E], offsetOf func(E) int64, offset int64) (int64, error) {
+func (t *table) countBelow(s state, offset int64) (int64, error) {
 	_, hi, err := t.search(s, offsetOf, max(offset, 0)-1, Hint{})
 	return hi.i, err
 }

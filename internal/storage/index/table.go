@@ -23,42 +23,48 @@ type Options struct {
 	Remote       *Remote // nil for a local file
 }
 
-// entry is the codec of one kind of entry.
-type entry[E any] interface {
-	decode(b []byte, baseOffset int64) E
-	encode(b []byte, baseOffset int64)
-}
+// keys holds the fields by which the entries of an index are sorted. Every entry has an offset. Only the offset index
+// sets pos, and only the time index sets timestamp.
+type keys struct{ offset, pos, timestamp int64 }
+
+func offsetOf(k keys) int64    { return k.offset }
+func posOf(k keys) int64       { return k.pos }
+func timestampOf(k keys) int64 { return k.timestamp }
+
+// keyDecoder returns the keys of the entry at the start of b.
+type keyDecoder func(b []byte, baseOffset int64) keys
 
 // table is an array of entries in a file. All three indexes are built on it.
-type table[E entry[E]] struct {
+type table struct {
 	o           Options
 	entrySize   int64
+	decodeKeys  keyDecoder
 	perPage     int64 // entries
 	preallocate bool  // create the file at full size on first use; otherwise the first append creates it
 	file        *filecache.File
 	// before and after are sentinels for the entries -1 and n. Their keys only serve estimates, and may be Unknown.
-	before, after E
+	before, after keys
 
-	wmu      locks.Mutex    // held by writers
-	buffered entryBuffer[E] // guarded by wmu
+	wmu      locks.Mutex // held by writers
+	buffered entryBuffer // guarded by wmu
 
 	mu   locks.Mutex // guards st and sums
-	st   state[E]
+	st   state
 	sums checksums
 }
 
 // state describes a table at one moment. Appends never change existing entries, so a reader's copy stays valid as long
 // as the generation is the same.
-type state[E any] struct {
+type state struct {
 	loaded     bool
 	synced     bool   // the file has not changed since the last Sync began
 	generation uint64 // changes when entries are removed; 0 if there is no file
 	n          int64  // number of entries
 	sizeBytes  int64  // file size
-	last       E      // the last entry; set only if n > 0 and the file is local
+	last       keys   // the last entry; set only if n > 0 and the file is local
 }
 
-func (t *table[E]) init(o Options, entrySize int64, preallocate bool) {
+func (t *table) init(o Options, entrySize int64, decodeKeys keyDecoder, preallocate bool) {
 	flag := os.O_RDWR
 	if o.ReadOnly {
 		flag = os.O_RDONLY
@@ -67,14 +73,14 @@ func (t *table[E]) init(o Options, entrySize int64, preallocate bool) {
 		o.Pages = NewCache(remoteCacheBytes)
 	}
 	t.o, t.entrySize, t.perPage, t.preallocate = o, entrySize, pageBytes/entrySize, preallocate
-	t.file = o.Files.File(o.Name, flag)
+	t.file, t.decodeKeys = o.Files.File(o.Name, flag), decodeKeys
 }
 
 // Name returns the current path.
-func (t *table[E]) Name() string { return t.file.Name() }
+func (t *table) Name() string { return t.file.Name() }
 
 // Rename renames the file. If the file does not exist yet, it will be created under the new name.
-func (t *table[E]) Rename(newName string) error {
+func (t *table) Rename(newName string) error {
 	t.wmu.Lock()
 	defer t.wmu.Unlock()
 	err := t.file.Rename(newName)
@@ -87,21 +93,21 @@ func (t *table[E]) Rename(newName string) error {
 
 // RenameExisting is like Rename, but fails if the file is missing. Use it to replace another index, whose file would
 // otherwise be taken for this one.
-func (t *table[E]) RenameExisting(newName string) error {
+func (t *table) RenameExisting(newName string) error {
 	t.wmu.Lock()
 	defer t.wmu.Unlock()
 	return t.file.Rename(newName)
 }
 
 // SetName updates the path after the caller has renamed the file or its directory.
-func (t *table[E]) SetName(newName string) { t.file.SetName(newName) }
+func (t *table) SetName(newName string) { t.file.SetName(newName) }
 
 // Remove deletes the file if it exists. A later use starts with an empty index.
-func (t *table[E]) Remove() error {
+func (t *table) Remove() error {
 	t.wmu.Lock()
 	defer t.wmu.Unlock()
-	t.buffered = entryBuffer[E]{}
-	t.shrinkTo(state[E]{}, checksums{})
+	t.buffered = entryBuffer{}
+	t.shrinkTo(state{}, checksums{})
 	cerr := t.file.Close()
 	err := t.o.Files.FS().Remove(t.Name())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -111,15 +117,15 @@ func (t *table[E]) Remove() error {
 }
 
 // Close closes the descriptor without trimming the file. The index stays usable.
-func (t *table[E]) Close() error { return t.file.Close() }
+func (t *table) Close() error { return t.file.Close() }
 
 // Retire makes all further I/O return cause. Call it before another file takes the name of the index, which would
 // otherwise reopen that file and read it with the old entry count.
-func (t *table[E]) Retire(cause error) { t.file.Retire(cause) }
+func (t *table) Retire(cause error) { t.file.Retire(cause) }
 
 // Bytes returns the encoded entries.
-func (t *table[E]) Bytes() (data []byte, err error) {
-	err = t.read(func(s state[E]) (err error) {
+func (t *table) Bytes() (data []byte, err error) {
+	err = t.read(func(s state) (err error) {
 		if data = nil; s.n > 0 {
 			data, err = t.readPages(nil, s, 0, s.n)
 		}
@@ -129,14 +135,14 @@ func (t *table[E]) Bytes() (data []byte, err error) {
 }
 
 // Len returns the number of entries.
-func (t *table[E]) Len() (int, error) {
+func (t *table) Len() (int, error) {
 	s, err := t.load()
 	return int(s.n), err
 }
 
 // Sync makes the file durable. It first creates a missing offset or time index, as Kafka's flush of a segment does.
 // It skips the sync if nothing has changed since the last call, so calls must not overlap.
-func (t *table[E]) Sync() error {
+func (t *table) Sync() error {
 	s, err := t.loadOrCreate(true)
 	if err != nil {
 		return err
@@ -153,21 +159,21 @@ func (t *table[E]) Sync() error {
 	return err
 }
 
-func (t *table[E]) swapSynced(synced bool) (was bool) {
+func (t *table) swapSynced(synced bool) (was bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	was, t.st.synced = t.st.synced, synced
 	return was
 }
 
-func (t *table[E]) snapshot() state[E] {
+func (t *table) snapshot() state {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.st
 }
 
 // setState must be called after every change to the file.
-func (t *table[E]) setState(s state[E]) {
+func (t *table) setState(s state) {
 	s.synced = false
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -175,7 +181,7 @@ func (t *table[E]) setState(s state[E]) {
 }
 
 // shrinkTo is like setState, after entries were removed.
-func (t *table[E]) shrinkTo(s state[E], sums checksums) {
+func (t *table) shrinkTo(s state, sums checksums) {
 	s.synced = false
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -183,7 +189,7 @@ func (t *table[E]) shrinkTo(s state[E], sums checksums) {
 }
 
 // load returns the state. The first call reads it from the disk.
-func (t *table[E]) load() (state[E], error) {
+func (t *table) load() (state, error) {
 	if s := t.snapshot(); s.loaded {
 		return s, nil
 	}
@@ -192,7 +198,7 @@ func (t *table[E]) load() (state[E], error) {
 
 // loadOrCreate reads without wmu, so that a slow read delays no writer. A writer loads the state before it changes the
 // file, so the result is current if there is still no state afterwards.
-func (t *table[E]) loadOrCreate(create bool) (state[E], error) {
+func (t *table) loadOrCreate(create bool) (state, error) {
 	if s := t.snapshot(); s.loaded {
 		return s, nil
 	}
@@ -206,7 +212,7 @@ func (t *table[E]) loadOrCreate(create bool) (state[E], error) {
 }
 
 // loadLocked is like load, for a writer that holds wmu.
-func (t *table[E]) loadLocked() (state[E], error) {
+func (t *table) loadLocked() (state, error) {
 	if s := t.snapshot(); s.loaded {
 		return s, nil
 	}
@@ -215,7 +221,7 @@ func (t *table[E]) loadLocked() (state[E], error) {
 }
 
 // finishLoad publishes the result of openExisting. The caller holds wmu.
-func (t *table[E]) finishLoad(s state[E], err error, create bool) (state[E], error) {
+func (t *table) finishLoad(s state, err error, create bool) (state, error) {
 	if errors.Is(err, fs.ErrNotExist) && create && !t.o.ReadOnly {
 		s, err = t.create()
 	}
@@ -227,25 +233,25 @@ func (t *table[E]) finishLoad(s state[E], err error, create bool) (state[E], err
 	return s, nil
 }
 
-func (t *table[E]) create() (state[E], error) {
+func (t *table) create() (state, error) {
 	if !t.preallocate {
-		return state[E]{}, nil // generation 0: no file
+		return state{}, nil // generation 0: no file
 	}
 	t.file.CreateOnNextUse()
 	if err := t.file.Truncate(t.fullSize()); err != nil {
-		return state[E]{}, err
+		return state{}, err
 	}
-	return state[E]{generation: t.o.Pages.NewGeneration(), sizeBytes: t.fullSize()}, nil
+	return state{generation: t.o.Pages.NewGeneration(), sizeBytes: t.fullSize()}, nil
 }
 
 // openExisting assumes that the file is full of entries, because the format stores no count. It ignores a torn last
 // entry.
-func (t *table[E]) openExisting() (state[E], error) {
+func (t *table) openExisting() (state, error) {
 	size, err := t.file.Size()
 	if err != nil {
-		return state[E]{}, err
+		return state{}, err
 	}
-	s := state[E]{generation: t.o.Pages.NewGeneration(), n: size / t.entrySize, sizeBytes: size}
+	s := state{generation: t.o.Pages.NewGeneration(), n: size / t.entrySize, sizeBytes: size}
 	if s.n == 0 || t.o.Remote != nil {
 		return s, nil
 	}
@@ -255,41 +261,50 @@ func (t *table[E]) openExisting() (state[E], error) {
 }
 
 // fullSize rounds the size limit down to whole entries.
-func (t *table[E]) fullSize() int64 { return t.o.MaxSizeBytes / t.entrySize * t.entrySize }
+func (t *table) fullSize() int64 { return t.o.MaxSizeBytes / t.entrySize * t.entrySize }
 
-func (t *table[E]) capacity(s state[E]) int64 { return s.sizeBytes / t.entrySize }
+func (t *table) capacity(s state) int64 { return s.sizeBytes / t.entrySize }
 
 // at reads entry i of a state, 0 ≤ i < s.n, through the cache.
-func (t *table[E]) at(s state[E], i int64) (E, error) { return t.reader(s).at(i) }
+func (t *table) at(s state, i int64) (keys, error) { return t.reader(s).at(i) }
 
 // reader reads entries of one state. It remembers the last page, so neighboring entries cost one cache access.
-type reader[E entry[E]] struct {
-	t    *table[E]
-	s    state[E]
+type reader struct {
+	t    *table
+	s    state
 	page int64 // number of the page in data
 	data []byte
 }
 
-func (t *table[E]) reader(s state[E]) *reader[E] { return &reader[E]{t: t, s: s} }
+func (t *table) reader(s state) *reader { return &reader{t: t, s: s} }
 
-// at reads entry i, 0 ≤ i < s.n.
-func (r *reader[E]) at(i int64) (e E, err error) {
+// at reads the keys of entry i, 0 ≤ i < s.n.
+func (r *reader) at(i int64) (keys, error) {
+	b, err := r.bytesAt(i)
+	if err != nil {
+		return keys{}, err
+	}
+	return r.t.decode(b), nil
+}
+
+// bytesAt returns bytes that start with entry i, 0 ≤ i < s.n.
+func (r *reader) bytesAt(i int64) (b []byte, err error) {
 	size := r.t.entrySize
 	from := (i - r.page*r.t.perPage) * size
 	if from < 0 || int64(len(r.data)) < from+size {
 		r.page, from = i/r.t.perPage, i%r.t.perPage*size
 		if r.data, err = r.t.page(r.s, r.page, from+size); err != nil {
-			return e, err
+			return nil, err
 		}
 	}
-	return r.t.decode(r.data[from:]), nil
+	return r.data[from:], nil
 }
 
-func (t *table[E]) decode(b []byte) (e E) { return e.decode(b, t.o.BaseOffset) }
+func (t *table) decode(b []byte) keys { return t.decodeKeys(b, t.o.BaseOffset) }
 
 // page returns at least the first need bytes of a page. It reads only the entries of s from the file, so that
 // preallocated zeros never enter the cache.
-func (t *table[E]) page(s state[E], page, need int64) ([]byte, error) {
+func (t *table) page(s state, page, need int64) ([]byte, error) {
 	key := pageKey{s.generation, page}
 	if data, ok := t.o.Pages.get(key, int(need)); ok {
 		return data, nil
@@ -303,7 +318,7 @@ func (t *table[E]) page(s state[E], page, need int64) ([]byte, error) {
 }
 
 // readFull fills p, and returns a *CorruptError if the file is too short.
-func (t *table[E]) readFull(p []byte, off int64) error {
+func (t *table) readFull(p []byte, off int64) error {
 	n, err := t.file.ReadAt(p, off)
 	if n == len(p) {
 		return nil
@@ -316,7 +331,7 @@ func (t *table[E]) readFull(p []byte, off int64) error {
 }
 
 // read calls fn with a copy of the state, and repeats the call if entries were removed meanwhile.
-func (t *table[E]) read(fn func(s state[E]) error) error {
+func (t *table) read(fn func(s state) error) error {
 	for {
 		s, err := t.load()
 		if err != nil {
@@ -329,8 +344,8 @@ func (t *table[E]) read(fn func(s state[E]) error) error {
 	}
 }
 
-func (t *table[E]) entryAt(i int) (e E, err error) {
-	err = t.read(func(s state[E]) error {
+func (t *table) entryAt(i int) (e keys, err error) {
+	err = t.read(func(s state) error {
 		if i < 0 || int64(i) >= s.n {
 			return fmt.Errorf("read entry %d of index %s: it has only %d entries", i, t.Name(), s.n)
 		}
@@ -342,11 +357,11 @@ func (t *table[E]) entryAt(i int) (e E, err error) {
 }
 
 // keep drops all but the first n entries. The file keeps its size.
-func (t *table[E]) keep(s state[E], n int64) (err error) {
+func (t *table) keep(s state, n int64) (err error) {
 	if n >= s.n {
 		return nil
 	}
-	var last E
+	var last keys
 	var sums checksums
 	if n > 0 {
 		r := t.reader(s)
@@ -363,7 +378,7 @@ func (t *table[E]) keep(s state[E], n int64) (err error) {
 }
 
 // resize sets the file's size, never below its entries.
-func (t *table[E]) resize(s state[E], size int64) error {
+func (t *table) resize(s state, size int64) error {
 	size = max(size, s.n*t.entrySize)
 	if size == s.sizeBytes {
 		return nil
@@ -377,7 +392,7 @@ func (t *table[E]) resize(s state[E], size int64) error {
 }
 
 // write calls fn with the current state while holding the write lock. It first writes the buffered entries.
-func (t *table[E]) write(fn func(s state[E]) error) error {
+func (t *table) write(fn func(s state) error) error {
 	t.wmu.Lock()
 	defer t.wmu.Unlock()
 	if err := t.writeBufferedLocked(); err != nil {
@@ -391,22 +406,22 @@ func (t *table[E]) write(fn func(s state[E]) error) error {
 }
 
 // preallocatedTable is a table whose file is larger than its entries while the segment is active.
-type preallocatedTable[E entry[E]] struct{ table[E] }
+type preallocatedTable struct{ table }
 
 // Grow extends the file to its full size, for a segment that becomes active.
-func (t *preallocatedTable[E]) Grow() error {
-	return t.write(func(s state[E]) error { return t.resize(s, t.fullSize()) })
+func (t *preallocatedTable) Grow() error {
+	return t.write(func(s state) error { return t.resize(s, t.fullSize()) })
 }
 
 // Trim truncates the file to its entries, for a segment that becomes inactive.
-func (t *preallocatedTable[E]) Trim() error {
-	return t.write(func(s state[E]) error { return t.resize(s, 0) })
+func (t *preallocatedTable) Trim() error {
+	return t.write(func(s state) error { return t.resize(s, 0) })
 }
 
-// truncate drops the entries at or above offset.
-func (t *preallocatedTable[E]) truncate(offsetOf func(E) int64, offset int64) error {
-	return t.write(func(s state[E]) error {
-		n, err := t.countBelow(s, offsetOf, offset)
+// Truncate drops the entries at or above offset.
+func (t *preallocatedTable) Truncate(offset int64) error {
+	return t.write(func(s state) error {
+		n, err := t.countBelow(s, offset)
 		if err != nil {
 			return err
 		}
@@ -415,20 +430,20 @@ func (t *preallocatedTable[E]) truncate(offsetOf func(E) int64, offset int64) er
 }
 
 // Reset starts a rebuild: it replaces the content of the file with zeros of full size, without reading it.
-func (t *preallocatedTable[E]) Reset() error {
+func (t *preallocatedTable) Reset() error {
 	t.wmu.Lock()
 	defer t.wmu.Unlock()
-	t.buffered = entryBuffer[E]{}
+	t.buffered = entryBuffer{}
 	t.file.CreateOnNextUse()
 	if err := t.file.Truncate(0); err != nil {
 		return fmt.Errorf("reset index: %w", err)
 	}
-	s := state[E]{loaded: true, generation: t.o.Pages.NewGeneration()}
+	s := state{loaded: true, generation: t.o.Pages.NewGeneration()}
 	t.shrinkTo(s, checksums{})
 	return t.resize(s, t.fullSize())
 }
 
 // CanHold reports whether an offset lies at most 2^31-1 above the base offset.
-func (t *preallocatedTable[E]) CanHold(offset int64) bool { return fitsInt32(offset - t.o.BaseOffset) }
+func (t *preallocatedTable) CanHold(offset int64) bool { return fitsInt32(offset - t.o.BaseOffset) }
 
 func fitsInt32(rel int64) bool { return rel >= 0 && rel <= 1<<31-1 }

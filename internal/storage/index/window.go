@@ -39,7 +39,7 @@ func (r pageRange) moveInto(other pageRange) pageRange {
 }
 
 // pagesOf returns the pages with the entries [from, to).
-func (t *table[E]) pagesOf(from, to int64) pageRange {
+func (t *table) pagesOf(from, to int64) pageRange {
 	if from >= to {
 		return pageRange{}
 	}
@@ -47,7 +47,7 @@ func (t *table[E]) pagesOf(from, to int64) pageRange {
 }
 
 // chooseWindow returns which of the remaining pages to read, after a number of earlier reads.
-func (q *search[E]) chooseWindow(reads int, hint Hint) pageRange {
+func (q *search) chooseWindow(reads int, hint Hint) pageRange {
 	remaining := q.remaining()
 	size := min(windowPages(reads), remaining.len())
 	middle := remaining.first + (remaining.len()-size)/2
@@ -68,15 +68,15 @@ func (q *search[E]) chooseWindow(reads int, hint Hint) pageRange {
 
 // interpolate returns the number that the target would have if the keys were evenly spaced, or false if it cannot tell.
 // If the key at one end of the index is unknown, it extrapolates from the other end.
-func (q *search[E]) interpolate() (int64, bool) {
+func (q *search) interpolate() (int64, bool) {
 	a, b := q.lo, q.hi
 	switch {
 	case q.key(b.entry) == Unknown:
-		a, b = bound[E]{-1, q.t.before}, a
+		a, b = bound{-1, q.t.before}, a
 	case q.key(a.entry) == Unknown && q.t.o.Remote == nil:
-		a, b = b, bound[E]{q.s.n - 1, q.s.last}
+		a, b = b, bound{q.s.n - 1, q.s.last}
 	case q.key(a.entry) == Unknown:
-		a, b = b, bound[E]{q.s.n, q.t.after}
+		a, b = b, bound{q.s.n, q.t.after}
 	}
 	from, to := float64(q.key(a.entry)), float64(q.key(b.entry))
 	if from == Unknown || from >= to {
@@ -101,7 +101,7 @@ var windowBuffers = sync.Pool{New: func() any { return new(windowBuffer) }}
 func (w window) release() { windowBuffers.Put(w.buffer) }
 
 // readWindow reads pages in one request.
-func (q *search[E]) readWindow(pages pageRange) (w window, err error) {
+func (q *search) readWindow(pages pageRange) (w window, err error) {
 	if err := q.prefetch(pages); err != nil {
 		return w, err
 	}
@@ -112,7 +112,7 @@ func (q *search[E]) readWindow(pages pageRange) (w window, err error) {
 }
 
 // keepPage caches the remaining page, if the window has it. Caching the other pages would evict more useful ones.
-func (q *search[E]) keepPage(w window) {
+func (q *search) keepPage(w window) {
 	if r := q.remaining(); r.len() == 1 && w.first <= r.first && r.end <= w.end {
 		data := w.data[(r.first-w.first)*q.t.pageSize():]
 		q.page, q.data = r.first, bytes.Clone(data[:min(int64(len(data)), q.t.pageSize())])

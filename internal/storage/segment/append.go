@@ -68,8 +68,7 @@ func (w *Writer) Append(data []byte, batches ...Batch) error {
 // indexBatches adds an entry to both indexes whenever more than the index interval was written since the last one, and
 // returns the new largest timestamp. After an error it has added nothing.
 func (w *Writer) indexBatches(f *fileSet, t *tail, batches []Batch) (largest index.TimeEntry, err error) {
-	var offsets index.Savepoint[index.OffsetEntry]
-	var times index.Savepoint[index.TimeEntry]
+	var offsets, times index.Savepoint
 	largest, since, added := t.largest, t.sinceEntry, false
 	for i := 0; i < len(batches) && err == nil; i++ {
 		b := &batches[i]
