@@ -19,7 +19,7 @@ func Changes[K any, V comparable](before, after Map[K, V]) iter.Seq[Change[K, V]
 			switch {
 			case a.next != nil && a.next == b.next:
 				a.next, b.next = nil, nil
-			case a.next.len() > b.next.len():
+			case size(a.next) > size(b.next):
 				a.descend()
 			case b.next != nil:
 				b.descend()

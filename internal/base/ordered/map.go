@@ -1,5 +1,8 @@
 // Package ordered implements an immutable sorted map. An update returns a new map in logarithmic time, so readers need
 // no lock, and [Diff] finds the changes without visiting the shared entries.
+//
+// The operations are functions, because the compiler would compile every method of a Map again in each package that can
+// reach it, even through private fields. Most of the broker can reach the maps of the metadata image.
 package ordered
 
 import "iter"
@@ -26,10 +29,10 @@ func New[K, V any](compare func(a, b K) int) Map[K, V] {
 }
 
 // Len returns the number of keys.
-func (t Map[K, V]) Len() int { return t.root.len() }
+func Len[K, V any](t Map[K, V]) int { return size(t.root) }
 
 // Get returns the value of a key and whether the key is present.
-func (t Map[K, V]) Get(key K) (v V, ok bool) {
+func Get[K, V any](t Map[K, V], key K) (v V, ok bool) {
 	for n := t.root; n != nil; {
 		switch c := t.compare(key, n.key); {
 		case c < 0:
@@ -44,38 +47,38 @@ func (t Map[K, V]) Get(key K) (v V, ok bool) {
 }
 
 // Set returns the map with key bound to value.
-func (t Map[K, V]) Set(key K, value V) Map[K, V] {
-	t.root = t.insert(t.root, key, value)
+func Set[K, V any](t Map[K, V], key K, value V) Map[K, V] {
+	t.root = insert(t, t.root, key, value)
 	return t
 }
 
 // Delete returns the map without key.
-func (t Map[K, V]) Delete(key K) Map[K, V] {
-	if _, ok := t.Get(key); ok {
-		t.root = t.remove(t.root, key)
+func Delete[K, V any](t Map[K, V], key K) Map[K, V] {
+	if _, ok := Get(t, key); ok {
+		t.root = remove(t, t.root, key)
 	}
 	return t
 }
 
 // All yields keys in order.
-func (t Map[K, V]) All() iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) { t.root.each(yield) }
+func All[K, V any](t Map[K, V]) iter.Seq2[K, V] {
+	return func(yield func(K, V) bool) { each(t.root, yield) }
 }
 
 // From yields the entries with keys >= first, in order.
-func (t Map[K, V]) From(first K) iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) { t.eachFrom(t.root, first, yield) }
+func From[K, V any](t Map[K, V], first K) iter.Seq2[K, V] {
+	return func(yield func(K, V) bool) { eachFrom(t, t.root, first, yield) }
 }
 
-func (t Map[K, V]) eachFrom(n *node[K, V], first K, yield func(K, V) bool) bool {
+func eachFrom[K, V any](t Map[K, V], n *node[K, V], first K, yield func(K, V) bool) bool {
 	for n != nil && t.compare(n.key, first) < 0 {
 		n = n.right
 	}
-	return n == nil || t.eachFrom(n.left, first, yield) && yield(n.key, n.value) && n.right.each(yield)
+	return n == nil || eachFrom(t, n.left, first, yield) && yield(n.key, n.value) && each(n.right, yield)
 }
 
 // Floor returns the entry with the greatest key <= limit.
-func (t Map[K, V]) Floor(limit K) (key K, v V, ok bool) {
+func Floor[K, V any](t Map[K, V], limit K) (key K, v V, ok bool) {
 	for n := t.root; n != nil; {
 		if t.compare(n.key, limit) > 0 {
 			n = n.left
@@ -86,27 +89,27 @@ func (t Map[K, V]) Floor(limit K) (key K, v V, ok bool) {
 	return key, v, ok
 }
 
-func (t Map[K, V]) insert(n *node[K, V], key K, value V) *node[K, V] {
+func insert[K, V any](t Map[K, V], n *node[K, V], key K, value V) *node[K, V] {
 	if n == nil {
 		return link(key, value, nil, nil)
 	}
 	switch c := t.compare(key, n.key); {
 	case c < 0:
-		return balance(n.key, n.value, t.insert(n.left, key, value), n.right)
+		return balance(n.key, n.value, insert(t, n.left, key, value), n.right)
 	case c > 0:
-		return balance(n.key, n.value, n.left, t.insert(n.right, key, value))
+		return balance(n.key, n.value, n.left, insert(t, n.right, key, value))
 	default:
 		return link(key, value, n.left, n.right)
 	}
 }
 
 // remove requires that key is present.
-func (t Map[K, V]) remove(n *node[K, V], key K) *node[K, V] {
+func remove[K, V any](t Map[K, V], n *node[K, V], key K) *node[K, V] {
 	switch c := t.compare(key, n.key); {
 	case c < 0:
-		return balance(n.key, n.value, t.remove(n.left, key), n.right)
+		return balance(n.key, n.value, remove(t, n.left, key), n.right)
 	case c > 0:
-		return balance(n.key, n.value, n.left, t.remove(n.right, key))
+		return balance(n.key, n.value, n.left, remove(t, n.right, key))
 	case n.left == nil:
 		return n.right
 	case n.right == nil:
@@ -116,46 +119,46 @@ func (t Map[K, V]) remove(n *node[K, V], key K) *node[K, V] {
 	for first.left != nil {
 		first = first.left
 	}
-	return balance(first.key, first.value, n.left, t.remove(n.right, first.key))
+	return balance(first.key, first.value, n.left, remove(t, n.right, first.key))
 }
 
-func (n *node[K, V]) len() int {
+func size[K, V any](n *node[K, V]) int {
 	if n == nil {
 		return 0
 	}
 	return n.size
 }
 
-func (n *node[K, V]) depth() int32 {
+func height[K, V any](n *node[K, V]) int32 {
 	if n == nil {
 		return 0
 	}
 	return n.height
 }
 
-func (n *node[K, V]) each(yield func(K, V) bool) bool {
-	return n == nil || n.left.each(yield) && yield(n.key, n.value) && n.right.each(yield)
+func each[K, V any](n *node[K, V], yield func(K, V) bool) bool {
+	return n == nil || each(n.left, yield) && yield(n.key, n.value) && each(n.right, yield)
 }
 
 func link[K, V any](key K, value V, left, right *node[K, V]) *node[K, V] {
 	return &node[K, V]{
 		key: key, value: value, left: left, right: right,
-		height: 1 + max(left.depth(), right.depth()),
-		size:   1 + left.len() + right.len(),
+		height: 1 + max(height(left), height(right)),
+		size:   1 + size(left) + size(right),
 	}
 }
 
 // balance links subtrees whose heights differ by at most two.
 func balance[K, V any](key K, value V, left, right *node[K, V]) *node[K, V] {
 	switch {
-	case left.depth() > right.depth()+1:
-		if left.left.depth() >= left.right.depth() {
+	case height(left) > height(right)+1:
+		if height(left.left) >= height(left.right) {
 			return link(left.key, left.value, left.left, link(key, value, left.right, right))
 		}
 		m := left.right
 		return link(m.key, m.value, link(left.key, left.value, left.left, m.left), link(key, value, m.right, right))
-	case right.depth() > left.depth()+1:
-		if right.right.depth() >= right.left.depth() {
+	case height(right) > height(left)+1:
+		if height(right.right) >= height(right.left) {
 			return link(right.key, right.value, link(key, value, left, right.left), right.right)
 		}
 		m := right.left

@@ -20,10 +20,10 @@ func TestTreeAgainstMap(t *testing.T) {
 		for i := range rapid.IntRange(0, 200).Draw(t, "operations") {
 			key := rapid.IntRange(0, 40).Draw(t, "key")
 			if rapid.IntRange(0, 2).Draw(t, "kind") == 0 {
-				tr = tr.Delete(key)
+				tr = Delete(tr, key)
 				delete(model, key)
 			} else {
-				tr = tr.Set(key, i)
+				tr = Set(tr, key, i)
 				model[key] = i
 			}
 			if rapid.IntRange(0, 9).Draw(t, "keep") == 0 {
@@ -38,14 +38,14 @@ func TestTreeAgainstMap(t *testing.T) {
 }
 
 func checkTree(t *rapid.T, tr Map[int, int], model map[int]int) {
-	if got := maps.Collect(tr.All()); !maps.Equal(got, model) {
+	if got := maps.Collect(All(tr)); !maps.Equal(got, model) {
 		t.Fatalf("tree holds %v, want %v", got, model)
 	}
-	if tr.Len() != len(model) {
-		t.Fatalf("len %d, want %d", tr.Len(), len(model))
+	if Len(tr) != len(model) {
+		t.Fatalf("len %d, want %d", Len(tr), len(model))
 	}
 	var keys []int
-	for k := range tr.All() {
+	for k := range All(tr) {
 		keys = append(keys, k)
 	}
 	if !slices.IsSorted(keys) {
@@ -68,10 +68,10 @@ func checkBalance(t *rapid.T, n *node[int, int]) int32 {
 func TestTreeStopsEarly(t *testing.T) {
 	tr := New[int, int](cmp.Compare[int])
 	for i := range 10 {
-		tr = tr.Set(i, i)
+		tr = Set(tr, i, i)
 	}
 	seen := 0
-	for k := range tr.All() {
+	for k := range All(tr) {
 		seen++
 		if k == 3 {
 			break
@@ -83,18 +83,18 @@ func TestTreeStopsEarly(t *testing.T) {
 }
 
 func checkSearches(t *rapid.T, tr Map[int, int], key int) {
-	all := maps.Collect(tr.All())
+	all := maps.Collect(All(tr))
 	floor, found := 0, false
-	for k := range tr.All() {
+	for k := range All(tr) {
 		if k <= key {
 			floor, found = k, true
 		}
 	}
-	if k, v, ok := tr.Floor(key); k != floor || ok != found || ok && v != all[k] {
+	if k, v, ok := Floor(tr, key); k != floor || ok != found || ok && v != all[k] {
 		t.Fatalf("floor of %d in %v: %d, %v", key, all, k, ok)
 	}
 	maps.DeleteFunc(all, func(k, _ int) bool { return k < key })
-	if got := maps.Collect(tr.From(key)); !maps.Equal(got, all) {
+	if got := maps.Collect(From(tr, key)); !maps.Equal(got, all) {
 		t.Fatalf("from %d: %v, want %v", key, got, all)
 	}
 }
@@ -102,8 +102,8 @@ func checkSearches(t *rapid.T, tr Map[int, int], key int) {
 func checkDiff(t *rapid.T, before, after Map[int, int]) {
 	var want [2][]int
 	for i, pair := range [][2]Map[int, int]{{before, after}, {after, before}} {
-		for k, v := range pair[0].All() {
-			if other, ok := pair[1].Get(k); !ok || other != v {
+		for k, v := range All(pair[0]) {
+			if other, ok := Get(pair[1], k); !ok || other != v {
 				want[i] = append(want[i], v)
 			}
 		}
@@ -120,9 +120,9 @@ func TestDiffSkipsWhatIsShared(t *testing.T) {
 		return cmp.Compare(a, b)
 	})
 	for i := range 20_000 {
-		before = before.Set(2*i, i)
+		before = Set(before, 2*i, i)
 	}
-	after := before.Set(777, -1).Delete(30_000)
+	after := Delete(Set(before, 777, -1), 30_000)
 	comparisons = 0
 	if removed, added := Diff(before, after); len(removed) != 1 || len(added) != 1 || comparisons > 200 {
 		t.Errorf("removed %v and added %v after %d comparisons", removed, added, comparisons)

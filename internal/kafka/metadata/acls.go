@@ -39,15 +39,16 @@ func compareContent(a, b *aclRecord) int {
 
 func (s aclSet) with(r *aclRecord) aclSet {
 	s, _ = s.without(r.ID)
-	return aclSet{s.byID.Set(r.ID, r), s.byName.Set(r, struct{}{}), s.byPrincipal.Set(r, struct{}{})}
+	return aclSet{ordered.Set(s.byID, r.ID, r), ordered.Set(s.byName, r, struct{}{}),
+		ordered.Set(s.byPrincipal, r, struct{}{})}
 }
 
 func (s aclSet) without(id kafka.UUID) (rest aclSet, found bool) {
-	r, found := s.byID.Get(id)
+	r, found := ordered.Get(s.byID, id)
 	if !found {
 		return s, false
 	}
-	return aclSet{s.byID.Delete(id), s.byName.Delete(r), s.byPrincipal.Delete(r)}, true
+	return aclSet{ordered.Delete(s.byID, id), ordered.Delete(s.byName, r), ordered.Delete(s.byPrincipal, r)}, true
 }
 
 // ACLs yields all access control entries, sorted by id.
@@ -61,7 +62,7 @@ func (i *Image) ACLsSince(earlier *Image) (removed, added []*AccessControlEntryR
 // HasACL reports whether an ACL equals r in everything but the id.
 func (i *Image) HasACL(r AccessControlEntryRecord) bool {
 	r.ID = kafka.ZeroUUID
-	for next := range i.acls.byName.From(&r) {
+	for next := range ordered.From(i.acls.byName, &r) {
 		return compareContent(next, &r) == 0
 	}
 	return false
@@ -87,7 +88,7 @@ func (i *Image) ACLsOf(principal string) iter.Seq[*AccessControlEntryRecord] {
 func aclsFrom(all ordered.Map[*aclRecord, struct{}], first *aclRecord, while func(*aclRecord) bool,
 ) iter.Seq[*aclRecord] {
 	return func(yield func(*aclRecord) bool) {
-		for r := range all.From(first) {
+		for r := range ordered.From(all, first) {
 			if !while(r) || !yield(r) {
 				return
 			}

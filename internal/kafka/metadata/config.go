@@ -63,13 +63,13 @@ type Config struct {
 }
 
 // Get returns the value of a key.
-func (c Config) Get(key string) (string, bool) { return c.entries.Get(key) }
+func (c Config) Get(key string) (string, bool) { return ordered.Get(c.entries, key) }
 
 // Len returns the number of keys.
-func (c Config) Len() int { return c.entries.Len() }
+func (c Config) Len() int { return ordered.Len(c.entries) }
 
 // All yields keys and values, sorted by key.
-func (c Config) All() iter.Seq2[string, string] { return c.entries.All() }
+func (c Config) All() iter.Seq2[string, string] { return ordered.All(c.entries) }
 
 // Map returns a copy, never nil.
 func (c Config) Map() map[string]string {
@@ -77,13 +77,13 @@ func (c Config) Map() map[string]string {
 }
 
 func (c Config) with(key string, value *string) Config {
-	if c.entries.Len() == 0 {
+	if ordered.Len(c.entries) == 0 {
 		c.entries = ordered.New[string, string](strings.Compare)
 	}
 	if value == nil {
-		c.entries = c.entries.Delete(key)
+		c.entries = ordered.Delete(c.entries, key)
 	} else {
-		c.entries = c.entries.Set(key, *value)
+		c.entries = ordered.Set(c.entries, key, *value)
 	}
 	return c
 }

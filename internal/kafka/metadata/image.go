@@ -63,7 +63,7 @@ func (i *Image) TimestampMs() int64 { return i.timestampMs }
 
 // Topic returns the topic of that name, or nil.
 func (i *Image) Topic(name string) *Topic {
-	id, ok := i.topicIDs.Get(name)
+	id, ok := ordered.Get(i.topicIDs, name)
 	if !ok {
 		return nil
 	}
@@ -76,7 +76,7 @@ func (i *Image) CollidingTopic(name string) string {
 	if !strings.ContainsAny(name, "._") {
 		return ""
 	}
-	if names, _ := i.collisions.Get(metricName(name)); len(names) > 0 {
+	if names, _ := ordered.Get(i.collisions, metricName(name)); len(names) > 0 {
 		return names[0]
 	}
 	return ""
@@ -87,26 +87,26 @@ func metricName(topic string) string { return strings.ReplaceAll(topic, ".", "_"
 
 // TopicByID returns the topic of that id, or nil.
 func (i *Image) TopicByID(id kafka.UUID) *Topic {
-	t, _ := i.topics.Get(id)
+	t, _ := ordered.Get(i.topics, id)
 	return t
 }
 
 // Topics yields all topics, sorted by name.
 func (i *Image) Topics() iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {
-		i.topicIDs.All()(func(_ string, id kafka.UUID) bool { return yield(i.TopicByID(id)) })
+		ordered.All(i.topicIDs)(func(_ string, id kafka.UUID) bool { return yield(i.TopicByID(id)) })
 	}
 }
 
 // NumTopics returns the number of topics.
-func (i *Image) NumTopics() int { return i.topics.Len() }
+func (i *Image) NumTopics() int { return ordered.Len(i.topics) }
 
 // NumPartitions returns the number of partitions of all topics.
 func (i *Image) NumPartitions() int { return i.numPartitions }
 
 // Broker returns the registration of a broker, or nil.
 func (i *Image) Broker(id int32) *Broker {
-	b, _ := i.brokers.Get(id)
+	b, _ := ordered.Get(i.brokers, id)
 	return b
 }
 
@@ -115,7 +115,7 @@ func (i *Image) Brokers() iter.Seq[*Broker] { return values(i.brokers) }
 
 // Controller returns the registration of a controller, or nil.
 func (i *Image) Controller(id int32) *Controller {
-	c, _ := i.controllers.Get(id)
+	c, _ := ordered.Get(i.controllers, id)
 	return c
 }
 
@@ -124,20 +124,20 @@ func (i *Image) Controllers() iter.Seq[*Controller] { return values(i.controller
 
 // Config returns the stored configs of a resource, which may be empty.
 func (i *Image) Config(r ConfigResource) Config {
-	c, _ := i.configs.Get(r)
+	c, _ := ordered.Get(i.configs, r)
 	return c
 }
 
 // ConfigResources yields every resource with a stored configuration, sorted by type and name.
-func (i *Image) ConfigResources() iter.Seq2[ConfigResource, Config] { return i.configs.All() }
+func (i *Image) ConfigResources() iter.Seq2[ConfigResource, Config] { return ordered.All(i.configs) }
 
 // Features yields the finalized features with their levels, sorted by name, metadata.version among them. Features at
 // level 0 are omitted.
-func (i *Image) Features() iter.Seq2[string, int16] { return i.features.All() }
+func (i *Image) Features() iter.Seq2[string, int16] { return ordered.All(i.features) }
 
 // FeatureLevel returns the finalized level of a feature, or 0 when it has none.
 func (i *Image) FeatureLevel(name string) int16 {
-	level, _ := i.features.Get(name)
+	level, _ := ordered.Get(i.features, name)
 	return level
 }
 
@@ -151,7 +151,7 @@ func (i *Image) NextProducerID() int64 { return i.nextProducerID }
 // ScramCredential returns the credential of a user for a mechanism (1
 // SCRAM-SHA-256, 2 SCRAM-SHA-512), or nil.
 func (i *Image) ScramCredential(user string, mechanism int8) *UserScramCredentialRecord {
-	c, _ := i.scram.Get(scramKey{mechanism, user})
+	c, _ := ordered.Get(i.scram, scramKey{mechanism, user})
 	return c
 }
 
@@ -160,7 +160,7 @@ func (i *Image) ScramCredentials() iter.Seq[*UserScramCredentialRecord] { return
 
 // DelegationToken returns the token with that id, or nil.
 func (i *Image) DelegationToken(id string) *DelegationTokenRecord {
-	token, _ := i.tokens.Get(id)
+	token, _ := ordered.Get(i.tokens, id)
 	return token
 }
 
@@ -169,7 +169,7 @@ func (i *Image) DelegationTokens() iter.Seq[*DelegationTokenRecord] { return val
 
 // ClientQuota returns the quotas of an entity, or nil when it has none.
 func (i *Image) ClientQuota(entity []QuotaEntity) *ClientQuota {
-	q, _ := i.quotas.Get(QuotaKey(entity))
+	q, _ := ordered.Get(i.quotas, QuotaKey(entity))
 	return q
 }
 
@@ -193,6 +193,6 @@ func (k scramKey) compare(o scramKey) int {
 
 func values[K, V any](t ordered.Map[K, V]) iter.Seq[V] {
 	return func(yield func(V) bool) {
-		t.All()(func(_ K, v V) bool { return yield(v) })
+		ordered.All(t)(func(_ K, v V) bool { return yield(v) })
 	}
 }

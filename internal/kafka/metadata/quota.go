@@ -16,14 +16,14 @@ type ClientQuota struct {
 }
 
 // Values yields the quotas, sorted by key.
-func (q *ClientQuota) Values() iter.Seq2[string, float64] { return q.values.All() }
+func (q *ClientQuota) Values() iter.Seq2[string, float64] { return ordered.All(q.values) }
 
 // Get returns one quota. A nil ClientQuota has none.
 func (q *ClientQuota) Get(key string) (float64, bool) {
 	if q == nil {
 		return 0, false
 	}
-	return q.values.Get(key)
+	return ordered.Get(q.values, key)
 }
 
 // QuotaKey returns a key for an entity that does not depend on the order of its parts.
@@ -56,11 +56,11 @@ func (q *ClientQuota) with(r *ClientQuotaRecord, entity []QuotaEntity) *ClientQu
 		next.values = q.values
 	}
 	if r.Remove {
-		next.values = next.values.Delete(r.Key)
+		next.values = ordered.Delete(next.values, r.Key)
 	} else {
-		next.values = next.values.Set(r.Key, r.Value)
+		next.values = ordered.Set(next.values, r.Key, r.Value)
 	}
-	if next.values.Len() == 0 {
+	if ordered.Len(next.values) == 0 {
 		return nil
 	}
 	return next

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"tidemark/internal/base/ordered"
 )
 
 // ReplayError means that a record is inconsistent with the image: the log is corrupt, or was written by an incompatible
@@ -52,7 +54,7 @@ func (d *Delta) replay(body Body) error {
 		d.setBroker(newBroker(r))
 	case *UnregisterBrokerRecord:
 		d.brokers[r.BrokerID] = struct{}{}
-		d.next.brokers = d.next.brokers.Delete(r.BrokerID)
+		d.next.brokers = ordered.Delete(d.next.brokers, r.BrokerID)
 	case *BrokerRegistrationChangeRecord:
 		return d.changeBroker(r)
 	case *FenceBrokerRecord:
@@ -60,9 +62,9 @@ func (d *Delta) replay(body Body) error {
 	case *UnfenceBrokerRecord:
 		return d.changeBroker(&BrokerRegistrationChangeRecord{BrokerID: r.ID, BrokerEpoch: r.Epoch, Fenced: Unfence})
 	case *RegisterControllerRecord:
-		d.next.controllers = d.next.controllers.Set(r.ControllerID, newController(r))
+		d.next.controllers = ordered.Set(d.next.controllers, r.ControllerID, newController(r))
 	case *UnregisterControllerRecord:
-		d.next.controllers = d.next.controllers.Delete(r.ControllerID)
+		d.next.controllers = ordered.Delete(d.next.controllers, r.ControllerID)
 	case *FeatureLevelRecord:
 		return d.replayFeature(r)
 	case *ProducerIDsRecord:
@@ -94,16 +96,16 @@ func (d *Delta) replaySecurity(body Body) error {
 		d.next.acls = rest
 	case *UserScramCredentialRecord:
 		d.security = true
-		d.next.scram = d.next.scram.Set(scramKey{r.Mechanism, r.Name}, r)
+		d.next.scram = ordered.Set(d.next.scram, scramKey{r.Mechanism, r.Name}, r)
 	case *RemoveUserScramCredentialRecord:
 		d.security = true
-		d.next.scram = d.next.scram.Delete(scramKey{r.Mechanism, r.Name})
+		d.next.scram = ordered.Delete(d.next.scram, scramKey{r.Mechanism, r.Name})
 	case *DelegationTokenRecord:
 		d.security = true
-		d.next.tokens = d.next.tokens.Set(r.TokenID, r)
+		d.next.tokens = ordered.Set(d.next.tokens, r.TokenID, r)
 	case *RemoveDelegationTokenRecord:
 		d.security = true
-		d.next.tokens = d.next.tokens.Delete(r.TokenID)
+		d.next.tokens = ordered.Delete(d.next.tokens, r.TokenID)
 	default:
 		panic(fmt.Sprintf("metadata: no replay of %v", body.Kind()))
 	}
@@ -126,11 +128,11 @@ func (d *Delta) setTopic(t *Topic) {
 	if old := d.next.TopicByID(t.ID); old != nil {
 		d.next.numPartitions -= old.NumPartitions()
 	} else {
-		d.next.topicIDs = d.next.topicIDs.Set(t.Name, t.ID)
+		d.next.topicIDs = ordered.Set(d.next.topicIDs, t.Name, t.ID)
 		d.indexCollisions(t.Name, true)
 	}
 	d.next.numPartitions += t.NumPartitions()
-	d.next.topics = d.next.topics.Set(t.ID, t)
+	d.next.topics = ordered.Set(d.next.topics, t.ID, t)
 }
 
 // indexCollisions adds a topic to the index for [Image.CollidingTopic], or removes it.
@@ -139,15 +141,15 @@ func (d *Delta) indexCollisions(topic string, there bool) {
 		return
 	}
 	key := metricName(topic)
-	old, _ := d.next.collisions.Get(key)
+	old, _ := ordered.Get(d.next.collisions, key)
 	names := slices.DeleteFunc(slices.Clone(old), func(name string) bool { return name == topic })
 	if there {
 		names = append(names, topic)
 	}
 	if len(names) == 0 {
-		d.next.collisions = d.next.collisions.Delete(key)
+		d.next.collisions = ordered.Delete(d.next.collisions, key)
 	} else {
-		d.next.collisions = d.next.collisions.Set(key, names)
+		d.next.collisions = ordered.Set(d.next.collisions, key, names)
 	}
 }
 
@@ -188,12 +190,12 @@ func (d *Delta) replayRemoveTopic(r *RemoveTopicRecord) error {
 	}
 	d.topics[t.ID] = struct{}{}
 	d.next.numPartitions -= t.NumPartitions()
-	d.next.topics = d.next.topics.Delete(t.ID)
-	d.next.topicIDs = d.next.topicIDs.Delete(t.Name)
+	d.next.topics = ordered.Delete(d.next.topics, t.ID)
+	d.next.topicIDs = ordered.Delete(d.next.topicIDs, t.Name)
 	d.indexCollisions(t.Name, false)
 	if res := TopicConfigs(t.Name); d.next.Config(res).Len() > 0 {
 		d.configs[res] = struct{}{}
-		d.next.configs = d.next.configs.Delete(res)
+		d.next.configs = ordered.Delete(d.next.configs, res)
 	}
 	return nil
 }
@@ -230,15 +232,15 @@ func (d *Delta) replayConfig(r *ConfigRecord) {
 	d.configs[res] = struct{}{}
 	c := d.next.Config(res).with(r.Name, r.Value)
 	if c.Len() == 0 {
-		d.next.configs = d.next.configs.Delete(res)
+		d.next.configs = ordered.Delete(d.next.configs, res)
 	} else {
-		d.next.configs = d.next.configs.Set(res, c)
+		d.next.configs = ordered.Set(d.next.configs, res, c)
 	}
 }
 
 func (d *Delta) setBroker(b *Broker) {
 	d.brokers[b.ID] = struct{}{}
-	d.next.brokers = d.next.brokers.Set(b.ID, b)
+	d.next.brokers = ordered.Set(d.next.brokers, b.ID, b)
 }
 
 func (d *Delta) changeBroker(r *BrokerRegistrationChangeRecord) error {
@@ -270,9 +272,9 @@ func (d *Delta) replayFeature(r *FeatureLevelRecord) error {
 	}
 	d.features = true
 	if level == 0 {
-		d.next.features = d.next.features.Delete(r.Name)
+		d.next.features = ordered.Delete(d.next.features, r.Name)
 	} else {
-		d.next.features = d.next.features.Set(r.Name, level)
+		d.next.features = ordered.Set(d.next.features, r.Name, level)
 	}
 	return nil
 }
@@ -280,10 +282,10 @@ func (d *Delta) replayFeature(r *FeatureLevelRecord) error {
 func (d *Delta) replayQuota(r *ClientQuotaRecord) {
 	d.quotas = true
 	key, entity := quotaKey(r.Entity)
-	old, _ := d.next.quotas.Get(key)
+	old, _ := ordered.Get(d.next.quotas, key)
 	if q := old.with(r, entity); q == nil {
-		d.next.quotas = d.next.quotas.Delete(key)
+		d.next.quotas = ordered.Delete(d.next.quotas, key)
 	} else {
-		d.next.quotas = d.next.quotas.Set(key, q)
+		d.next.quotas = ordered.Set(d.next.quotas, key, q)
 	}
 }

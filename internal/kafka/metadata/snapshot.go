@@ -1,6 +1,10 @@
 package metadata
 
-import "iter"
+import (
+	"iter"
+
+	"tidemark/internal/base/ordered"
+)
 
 // Records yields the records that rebuild this image. They are grouped by kind in Kafka's order and sorted within each
 // kind, so that equal images give equal snapshots. metadata.version comes first, because it determines how to read the
@@ -45,7 +49,7 @@ func (i *Image) clusterRecords(yield func(Record) bool) bool {
 }
 
 func (i *Image) topicRecords(yield func(Record) bool) bool {
-	for _, t := range i.topics.All() {
+	for _, t := range ordered.All(i.topics) {
 		if !yield(Record{Body: &TopicRecord{Name: t.Name, TopicID: t.ID}}) {
 			return false
 		}

@@ -24,19 +24,19 @@ func newTopic(name string, id kafka.UUID) *Topic {
 
 // Partition returns a partition, or nil.
 func (t *Topic) Partition(id int32) *Partition {
-	p, _ := t.partitions.Get(id)
+	p, _ := ordered.Get(t.partitions, id)
 	return p
 }
 
 // Partitions yields all partitions, sorted by number.
-func (t *Topic) Partitions() iter.Seq2[int32, *Partition] { return t.partitions.All() }
+func (t *Topic) Partitions() iter.Seq2[int32, *Partition] { return ordered.All(t.partitions) }
 
 // NumPartitions returns the number of partitions.
-func (t *Topic) NumPartitions() int { return t.partitions.Len() }
+func (t *Topic) NumPartitions() int { return ordered.Len(t.partitions) }
 
 func (t *Topic) with(id int32, p *Partition) *Topic {
 	next := *t
-	next.partitions = t.partitions.Set(id, p)
+	next.partitions = ordered.Set(t.partitions, id, p)
 	return &next
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/base/ordered"
 	"tidemark/internal/kafka/protocol"
 )
 
@@ -71,7 +72,7 @@ func (a *Authorizer) Version() uint64 {
 func (a *Authorizer) ACLs() iter.Seq[ACL] {
 	all := a.policy.Load().acls
 	return func(yield func(ACL) bool) {
-		for r := range all.All() {
+		for r := range ordered.All(all) {
 			if !yield(r.ACL) {
 				return
 			}
@@ -80,7 +81,7 @@ func (a *Authorizer) ACLs() iter.Seq[ACL] {
 }
 
 // NumACLs returns the number of ACLs in force.
-func (a *Authorizer) NumACLs() int { return a.policy.Load().acls.Len() }
+func (a *Authorizer) NumACLs() int { return ordered.Len(a.policy.Load().acls) }
 
 // Allowed reports whether c may perform op on r.
 func (a *Authorizer) Allowed(c *Context, op Operation, r Resource) bool {

@@ -30,14 +30,14 @@ func (x index) changed(r *rule, add bool) index {
 }
 
 func changePattern(all patterns, r *rule, add bool) patterns {
-	if all.Len() == 0 {
+	if ordered.Len(all) == 0 {
 		all = ordered.New[string, rules](strings.Compare)
 	}
-	own, _ := all.Get(r.Name)
+	own, _ := ordered.Get(all, r.Name)
 	if own = own.changed(r, add); own.empty() {
-		return all.Delete(r.Name)
+		return ordered.Delete(all, r.Name)
 	}
-	return all.Set(r.Name, own)
+	return ordered.Set(all, r.Name, own)
 }
 
 // match combines the patterns that apply to a resource, from the most specific to the least.
@@ -52,7 +52,7 @@ func (v *match) add(c check, pattern rules) {
 	}
 	v.guarded = true
 	for _, set := range pattern.of(c.Principal) {
-		for r := range set.All() {
+		for r := range ordered.All(set) {
 			if !r.decides(c) {
 				continue
 			}
@@ -67,7 +67,7 @@ func (v *match) add(c check, pattern rules) {
 // of name and the pattern that precedes it in sort order, so a few lookups find them all.
 func (v *match) addPrefixes(c check, prefixes patterns, name string) {
 	for {
-		previous, pattern, found := prefixes.Floor(name)
+		previous, pattern, found := ordered.Floor(prefixes, name)
 		if !found {
 			return
 		}
@@ -90,7 +90,7 @@ func (v *match) addPrefixes(c check, prefixes patterns, name string) {
 //
 // As in Kafka, the wildcard does not apply to longer names that begin with an asterisk.
 func (x *index) find(c check, name string) (v match) {
-	literal, _ := x.literals.Get(name)
+	literal, _ := ordered.Get(x.literals, name)
 	v.add(c, literal)
 	v.addPrefixes(c, x.prefixes, name)
 	if name == Wildcard || !strings.HasPrefix(name, Wildcard) {
@@ -102,7 +102,7 @@ func (x *index) find(c check, name string) (v match) {
 // findFor evaluates c against the ACLs that cover every name matched by p.
 func (x *index) findFor(c check, p Pattern) (v match) {
 	if p.PatternType != Prefixed {
-		literal, _ := x.literals.Get(p.Name)
+		literal, _ := ordered.Get(x.literals, p.Name)
 		v.add(c, literal)
 	}
 	if !p.isWildcard() {
@@ -116,7 +116,7 @@ func (x *index) findFor(c check, p Pattern) (v match) {
 // not count here.
 func (x *index) findAny(c check) *ACL {
 	for _, set := range x.all.of(c.Principal) {
-		for r := range set.All() {
+		for r := range ordered.All(set) {
 			if r.decides(c) && (r.Operation == c.op || r.Operation == All) &&
 				x.findFor(c, r.Pattern).acl.Permission == Allow {
 				return &r.ACL

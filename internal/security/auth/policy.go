@@ -30,12 +30,12 @@ func newPolicy(s Settings) *policy {
 // count adds change to the reference count of an ACL, and updates the index.
 func (p *policy) count(acl ACL, change int) {
 	r := newRule(acl)
-	before, _ := p.acls.Get(r)
+	before, _ := ordered.Get(p.acls, r)
 	after := before + change
 	if after > 0 {
-		p.acls = p.acls.Set(r, after)
+		p.acls = ordered.Set(p.acls, r, after)
 	} else {
-		p.acls = p.acls.Delete(r)
+		p.acls = ordered.Delete(p.acls, r)
 	}
 	if (before > 0) != (after > 0) && IsDefined(acl.Type) { // a later Kafka may add types, which no request here uses
 		p.byType[acl.Type] = p.byType[acl.Type].changed(r, after > 0)

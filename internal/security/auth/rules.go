@@ -54,30 +54,30 @@ type rules struct {
 	byPrincipal ordered.Map[Principal, ruleSet]
 }
 
-func (s rules) empty() bool { return s.byPrincipal.Len() == 0 }
+func (s rules) empty() bool { return ordered.Len(s.byPrincipal) == 0 }
 
 // changed returns a copy of s with r added or, if add is false, removed.
 func (s rules) changed(r *rule, add bool) rules {
 	if s.empty() {
 		s.byPrincipal = ordered.New[Principal, ruleSet](comparePrincipals)
 	}
-	own, found := s.byPrincipal.Get(r.who)
+	own, found := ordered.Get(s.byPrincipal, r.who)
 	if !found {
 		own = ordered.New[*rule, struct{}]((*rule).compare)
 	}
 	if add {
-		return rules{s.byPrincipal.Set(r.who, own.Set(r, struct{}{}))}
+		return rules{ordered.Set(s.byPrincipal, r.who, ordered.Set(own, r, struct{}{}))}
 	}
-	if own = own.Delete(r); own.Len() == 0 {
-		return rules{s.byPrincipal.Delete(r.who)}
+	if own = ordered.Delete(own, r); ordered.Len(own) == 0 {
+		return rules{ordered.Delete(s.byPrincipal, r.who)}
 	}
-	return rules{s.byPrincipal.Set(r.who, own)}
+	return rules{ordered.Set(s.byPrincipal, r.who, own)}
 }
 
 // of returns the rules for a principal and the rules for User:*.
 func (s rules) of(who Principal) (sets [2]ruleSet) {
-	sets[0], _ = s.byPrincipal.Get(who)
-	sets[1], _ = s.byPrincipal.Get(everyone)
+	sets[0], _ = ordered.Get(s.byPrincipal, who)
+	sets[1], _ = ordered.Get(s.byPrincipal, everyone)
 	return sets
 }
 

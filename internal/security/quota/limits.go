@@ -65,6 +65,8 @@ func (e entity) compare(o entity) int {
 // limits are the quotas of one kind.
 type limits struct{ ordered.Map[entity, float64] }
 
+func (l limits) empty() bool { return ordered.Len(l.Map) == 0 }
+
 func noLimits() (all [Kinds]limits) {
 	for kind := range Kinds {
 		all[kind].Map = ordered.New[entity, float64](entity.compare)
@@ -76,7 +78,7 @@ func noLimits() (all [Kinds]limits) {
 func (l limits) changed(kind Kind, before, after []*metadata.ClientQuota) limits {
 	for _, q := range before {
 		if _, ok := q.Get(kind.String()); ok {
-			l.Map = l.Delete(entityOf(q.Entity))
+			l.Map = ordered.Delete(l.Map, entityOf(q.Entity))
 		}
 	}
 	for _, q := range after {
@@ -87,7 +89,7 @@ func (l limits) changed(kind Kind, before, after []*metadata.ClientQuota) limits
 		if math.IsNaN(limit) || math.IsInf(limit, 0) { // Kafka stores these, and no rate exceeds them
 			limit = 0
 		}
-		l.Map = l.Set(entityOf(q.Entity), limit)
+		l.Map = ordered.Set(l.Map, entityOf(q.Entity), limit)
 	}
 	return l
 }
@@ -112,14 +114,14 @@ func entityOf(parts []metadata.QuotaEntity) (e entity) {
 //
 // As in Kafka, the default client-id quota does not apply to a client with an empty id.
 func (l limits) find(c Client) (limit float64, owner Client) {
-	if l.Len() == 0 {
+	if l.empty() {
 		return 0, Client{}
 	}
 	for _, at := range levels {
 		if c.ID == "" && at.id != absent {
 			continue
 		}
-		if limit, ok := l.Get(entity{at, c.only(at.user == byName, at.id == byName)}); ok {
+		if limit, ok := ordered.Get(l.Map, entity{at, c.only(at.user == byName, at.id == byName)}); ok {
 			return limit, c.only(at.user != absent, at.id != absent)
 		}
 	}

@@ -52,13 +52,13 @@ func (m *Manager) Apply(image *metadata.Image) {
 	}
 	var active *[Kinds]limits
 	for kind := range Kinds {
-		if all[kind] = all[kind].changed(kind, before, after); all[kind].Len() > 0 {
+		if all[kind] = all[kind].changed(kind, before, after); !all[kind].empty() {
 			active = &all
 		}
 	}
 	m.limits.Store(active)
 	for kind := range Kinds {
-		if all[kind].Len() == 0 {
+		if all[kind].empty() {
 			m.tables[kind].clear()
 		}
 	}

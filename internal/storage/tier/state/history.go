@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"tidemark/internal/base/ordered"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/tier"
 )
@@ -37,7 +38,7 @@ func (p *Partition) lineage(epochs []checkpoint.EpochEntry, end int64) *lineage 
 		return l
 	}
 	finished := make([]*tier.Segment, 0, p.Len())
-	for _, s := range p.segments.All() {
+	for _, s := range ordered.All(p.segments) {
 		if s.State == tier.CopyFinished {
 			finished = append(finished, s)
 		}

@@ -60,7 +60,7 @@ func (a segmentKey) compare(b segmentKey) int {
 }
 
 // Len returns the number of segments in any state.
-func (p *Partition) Len() int { return p.segments.Len() }
+func (p *Partition) Len() int { return ordered.Len(p.segments) }
 
 // Total counts the segments in a state before DeleteFinished, on all branches.
 func (p *Partition) Total(in tier.State) Total { return p.totals[in] }
@@ -68,7 +68,7 @@ func (p *Partition) Total(in tier.State) Total { return p.totals[in] }
 // All yields the segments in any state, in the order of their start offsets.
 func (p *Partition) All() iter.Seq[tier.Segment] {
 	return func(yield func(tier.Segment) bool) {
-		for _, s := range p.segments.All() {
+		for _, s := range ordered.All(p.segments) {
 			if !yield(*s) {
 				return
 			}
@@ -105,7 +105,7 @@ func (p *Partition) HighestOffset(epochs []checkpoint.EpochEntry, end int64) int
 // epoch. It returns 0 if there is none.
 func latestEnd(ends ordered.Map[int32, int64], epochs []checkpoint.EpochEntry, end int64) int64 {
 	for i, e := range slices.Backward(epochs) {
-		if known, ok := ends.Get(e.Epoch); ok {
+		if known, ok := ordered.Get(ends, e.Epoch); ok {
 			return min(known, epochEnd(epochs, i, end))
 		}
 	}
@@ -115,7 +115,7 @@ func latestEnd(ends ordered.Map[int32, int64], epochs []checkpoint.EpochEntry, e
 // SegmentAt returns the fully uploaded segment that contains an offset in a leader epoch. If there are several, it
 // picks the one that ends first, because later records may belong to another branch.
 func (p *Partition) SegmentAt(epoch int32, offset int64) (found tier.Segment, ok bool) {
-	for _, s := range p.segments.All() {
+	for _, s := range ordered.All(p.segments) {
 		if s.StartOffset > offset {
 			break
 		}

@@ -18,16 +18,16 @@ func newOffsetRanges() offsetRanges {
 // with returns the set with the offsets [from, to) added.
 func (r offsetRanges) with(from, to int64) offsetRanges {
 	for {
-		start, end, found := r.ends.Floor(to)
+		start, end, found := ordered.Floor(r.ends, to)
 		if !found || end < from {
-			return offsetRanges{r.ends.Set(from, to)}
+			return offsetRanges{ordered.Set(r.ends, from, to)}
 		}
-		r.ends, from, to = r.ends.Delete(start), min(from, start), max(to, end)
+		r.ends, from, to = ordered.Delete(r.ends, start), min(from, start), max(to, end)
 	}
 }
 
 // overlaps reports whether the set has any of the offsets [from, to).
 func (r offsetRanges) overlaps(from, to int64) bool {
-	_, end, found := r.ends.Floor(to - 1)
+	_, end, found := ordered.Floor(r.ends, to-1)
 	return found && end > from
 }

@@ -3,6 +3,7 @@ package state
 import (
 	"time"
 
+	"tidemark/internal/base/ordered"
 	"tidemark/internal/storage/tier"
 )
 
@@ -67,7 +68,7 @@ func (v View) Deletions(r Retention) []Deletion {
 		return nil
 	}
 	var out []Deletion
-	for _, s := range v.partition.segments.All() {
+	for _, s := range ordered.All(v.partition.segments) {
 		if why := v.deletionReason(s, r); why != "" {
 			out = append(out, Deletion{*s, why})
 		}
@@ -105,7 +106,7 @@ func (v View) superfluous(s *tier.Segment, nowMs int64) bool {
 // LatestEpoch returns the highest leader epoch in any segment, or -1. A leader of a lower epoch is stale.
 func (p *Partition) LatestEpoch() int32 {
 	latest := int32(-1)
-	for _, s := range p.segments.All() {
+	for _, s := range ordered.All(p.segments) {
 		latest = max(latest, s.Epochs[len(s.Epochs)-1].Epoch)
 	}
 	return latest
@@ -114,7 +115,7 @@ func (p *Partition) LatestEpoch() int32 {
 // LatestEpochEver is like [Partition.LatestEpoch], but includes the uploaded segments that have been deleted.
 func (p *Partition) LatestEpochEver() int32 {
 	latest := p.LatestEpoch()
-	for epoch := range p.copied.All() {
+	for epoch := range ordered.All(p.copied) {
 		latest = max(latest, epoch)
 	}
 	return latest

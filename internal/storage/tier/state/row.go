@@ -54,7 +54,7 @@ func (r *row) replace(before, after *tier.Segment) {
 
 func (r *row) remove(s *tier.Segment) {
 	delete(r.byID, s.ID)
-	if _, sorted := r.segments.Get(keyOf(s)); sorted {
+	if _, sorted := ordered.Get(r.segments, keyOf(s)); sorted {
 		r.pending[keyOf(s)] = nil
 	} else {
 		delete(r.pending, keyOf(s))
@@ -63,9 +63,9 @@ func (r *row) remove(s *tier.Segment) {
 
 func raised(ends ordered.Map[int32, int64], s *tier.Segment) ordered.Map[int32, int64] {
 	for i, e := range s.Epochs {
-		known, _ := ends.Get(e.Epoch)
+		known, _ := ordered.Get(ends, e.Epoch)
 		if end := epochEnd(s.Epochs, i, s.EndOffset+1); end > known {
-			ends = ends.Set(e.Epoch, end)
+			ends = ordered.Set(ends, e.Epoch, end)
 		}
 	}
 	return ends
@@ -78,9 +78,9 @@ func (r *row) publish() *Partition {
 	}
 	for at, s := range r.pending {
 		if s == nil {
-			r.segments = r.segments.Delete(at)
+			r.segments = ordered.Delete(r.segments, at)
 		} else {
-			r.segments = r.segments.Set(at, s)
+			r.segments = ordered.Set(r.segments, at, s)
 		}
 	}
 	r.pending, r.snapshot = nil, &Partition{partitionData: r.partitionData}
