@@ -9,10 +9,15 @@ BENCHFLAGS ?=
 export ONLY ?=
 SIDE_BY_SIDE := $(or $(ONLY),Backup|Headline|Growth|LookUps|Remote|Scans|Search|Security|ShareGroup)
 
+# The linker drops the debug information of the binary and of tests, so the compiler need not generate it. A larger
+# initial heap, in MiB, saves most of the compiler's garbage collections; other Go versions may lack that flag.
+COMPILER_HEAP := -d=gcstart=256
+GCFLAGS := -dwarf=false $(shell $(GO) tool compile $(COMPILER_HEAP) -V >/dev/null 2>&1 && echo $(COMPILER_HEAP))
+
 # Tests and the binary share compiled packages only if they agree on these. "make lint" runs vet; in tests it would
 # cost nearly as much as compiling them.
 export CGO_ENABLED := 0
-export GOFLAGS := -trimpath -vet=off $(shell $(GO) env GOFLAGS)
+export GOFLAGS := -trimpath -vet=off '-gcflags=all=$(GCFLAGS)' $(shell $(GO) env GOFLAGS)
 
 PLATFORMS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 STRIPPED  := -ldflags '-s -w'
@@ -24,7 +29,7 @@ run: build ## start a broker: data in ./tidemark-data, clients on 127.0.0.1:9092
 	@bin/tidemark serve $(ARGS)
 
 build: ## build bin/tidemark, static and stripped
-	@echo "building bin/tidemark"
+	@echo "building bin/tidemark$(if $(wildcard bin/tidemark),, (the first build takes a few minutes))"
 	@$(GO) build $(STRIPPED) -o bin/tidemark ./cmd/tidemark
 
 # The tag synclocks selects the normal mutexes, so that the linter reuses the packages that the unit tests compile.
