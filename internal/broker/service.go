@@ -86,8 +86,7 @@ func newBrokerService(b *baseNode, dirs *disks, o serviceOptions) *brokerService
 	s := &brokerService{base: b, dirs: dirs, o: o}
 	s.coordinators = coordination.New(coordination.Options{Settings: b.settings, Metadata: o.metadata,
 		ClientImage: o.clientView.Image, Connect: o.connect, Frozen: o.frozen, OwnGroups: o.ownGroups, Loggers: b.loggers,
-		Metrics: b.metrics, MemoryLimit: b.memoryLimit, Clock: b.opts.Clock, Mux: b.mux, Crashed: dirs.crashed.Load,
-		Uptime: uptime(b.opts.FS)})
+		Metrics: b.metrics, MemoryLimit: b.memoryLimit, Clock: b.opts.Clock, Mux: b.mux, Crashed: dirs.crashed.Load})
 	b.stops.call(completePending, s.coordinators.CompletePending)
 	b.stops.call(closeCoordinators, s.coordinators.Close)
 

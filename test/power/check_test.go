@@ -153,6 +153,10 @@ func (c checker) checkTransactions(a application) {
 	syncs := slices.ContainsFunc(a.partitions, c.flush.syncs)
 	ended := c.history.endRequested.countBefore(a.id, c.cut)
 	committed := func(n int) bool { return n <= ended && !aborts(n) }
+	// As in Kafka, a coordinator that has lost records repeats a commit marker of transactions v1, which ends whichever
+	// transaction is open in the partition.
+	mayShareCommit := a.oldProtocol && !syncs
+	wronglyCommitted := map[partition]bool{}
 	latest := 0
 	for n := 1; n <= c.writes(a.id); n++ {
 		key := keyOf(a.id, n)
@@ -169,15 +173,20 @@ func (c checker) checkTransactions(a application) {
 		whole := len(found) == len(a.partitions)
 		if committed(n) {
 			c.checkDurability(a.id, n, whole, syncs)
-		} else if len(found) > 0 {
-			c.failf("aborted record delivered", "%s in %v; the producer had ended %d transactions", key, found, ended)
+		} else {
+			for _, p := range found {
+				if !mayShareCommit || wronglyCommitted[p] {
+					c.failf("aborted record delivered", "%s in %v; the producer had ended %d transactions", key, p, ended)
+				}
+				wronglyCommitted[p] = true
+			}
 		}
 		if syncs && len(found) > 0 && !whole {
 			c.failf("partial transaction", "%s is only in %v", key, found)
 		}
 	}
 	offset, ok := c.cluster.committedOffset(c.run, a.id, inputBefore)
-	if offset > 0 && !committed(offset) {
+	if offset > 0 && !committed(offset) && !mayShareCommit {
 		c.failf("aborted offset committed", "%s; the producer had ended %d transactions", keyOf(a.id, offset), ended)
 	}
 	if ok && syncs && offset != latest {

@@ -91,8 +91,6 @@ func (loseAll) Uint64() uint64 { return 1 << 60 }
 func (f *txnFixture) powerOff() {
 	for _, n := range f.Brokers {
 		n.PowerOff(f.t, rand.New(loseAll{}))
-		must.Succeed(f.t, errors.Join(n.FS.MkdirAll("/proc", 0o700),
-			vfs.ReplaceFile(n.FS, "/proc/uptime", []byte("0.01 0.01\n"))))
 	}
 	time.Sleep(10 * time.Millisecond)
 }

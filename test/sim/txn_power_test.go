@@ -51,7 +51,7 @@ func (f *txnFixture) leaveCoordinatorBehind() *txnProducer {
 	return p
 }
 
-// restartCleanly hides an earlier power loss from the coordinator, so that a producer can keep its id.
+// restartCleanly hides an earlier power loss from the brokers.
 func (f *txnFixture) restartCleanly() {
 	for _, n := range f.Brokers {
 		n.Stop(f.t)
@@ -92,12 +92,16 @@ func TestTransactionsContinueAfterPowerLoss(t *testing.T) {
 			f.restartCleanly()
 			f.want(f.start(), "1", "1")
 		},
-		"all logs lost a zombie": func(f *txnFixture) {
+		"only a partition knows a zombie": func(f *txnFixture) {
 			f.start()
 			f.writeBack(txnLogs...)
-			zombie := f.start()
+			zombie := f.start().write("0")
+			f.writeBack("a")
 			f.cutPower()
 			p := f.start().write("1")
+			if p.id == zombie.id || p.epoch != 1 {
+				f.t.Errorf("producer %d with epoch %d replaces %d", p.id, p.epoch, zombie.id)
+			}
 			if err := zombie.tryEnd(false); err != kerr.ProducerFenced {
 				f.t.Errorf("the zombie's abort: %v", err)
 			}
@@ -109,6 +113,11 @@ func TestTransactionsContinueAfterPowerLoss(t *testing.T) {
 			p.end(true).write("2").end(false).write("3")
 			f.writeBack(kafka.TransactionsTopic)
 			f.cutPower()
+			if !f.v2 { // "1" looks like a part of "3", which the next instance aborts
+				f.want(f.start(), "", "")
+				f.wantOffset(0)
+				return
+			}
 			f.want(f.start(), "1", "")
 			f.wantOffset(1)
 			f.wantLogged("committed a hanging transaction", true)
@@ -119,6 +128,13 @@ func TestTransactionsContinueAfterPowerLoss(t *testing.T) {
 			p.end(false)
 			f.writeBack("b", kafka.TransactionsTopic)
 			f.cutPower()
+			if !f.v2 { // the leader's abort fences the producer
+				time.Sleep(12 * time.Second)
+				if err := p.produce("a", "3"); err != kerr.InvalidProducerEpoch {
+					f.t.Errorf("a write after the abort: %v", err)
+				}
+				p = f.start()
+			}
 			f.want(p, "1", "1")
 		},
 		"coordinator knows only the previous commit": func(f *txnFixture) {
@@ -162,11 +178,7 @@ func TestTransactionsContinueAfterPowerLoss(t *testing.T) {
 			p.end(true)
 			f.writeBack("b")
 			f.cutPower()
-			if f.v2 {
-				f.want(f.start(), "1", "1")
-			} else { // a marker of transactions v1 does not identify its transaction
-				f.want(f.start(), "", "1")
-			}
+			f.want(f.start(), "", "1")
 		},
 		"one topic syncs": func(f *txnFixture) {
 			f.syncTopicA()
@@ -263,8 +275,29 @@ func TestTransactionsWithASeparateCoordinator(t *testing.T) {
 			coordinator.PowerOff(f.t, rand.New(loseAll{}))
 			coordinator.Start(f.t)
 			f.connect()
+			if f.v2 {
+				f.want(f.start(), "1", "1")
+			} else { // as in Kafka, the marker ends the open transaction
+				f.want(f.start(), "1 2", "1 2")
+			}
+			f.wantLogged("aborted a hanging transaction", f.v2)
+		},
+		"durable commit does not extend to the next transaction": func(f *txnFixture) {
+			coordinator := separate(f)
+			f.syncTopicA()
+			must.Succeed(f.t, f.start().write("1").end(true).produce("b", "2"))
+			coordinator.PowerOff(f.t, rand.New(loseAll{}))
+			coordinator.Start(f.t)
+			f.connect()
 			f.want(f.start(), "1", "1")
-			f.wantLogged("aborted a hanging transaction", true)
+		},
+		"marker is lost during its sync": func(f *txnFixture) {
+			separate(f)
+			f.loseDurableMarker(f.Broker(3), "/b-0/")
+		},
+		"marker is lost before its sync": func(f *txnFixture) {
+			separate(f)
+			f.loseDurableMarker(f.Broker(1), "/a-0/")
 		},
 		"only the coordinator loses power": func(f *txnFixture) {
 			coordinator := separate(f)
@@ -276,6 +309,33 @@ func TestTransactionsWithASeparateCoordinator(t *testing.T) {
 			f.wantOffset(1)
 		},
 	}.run(t, o)
+}
+
+// loseDurableMarker commits a durable transaction, and cuts the power of b's only replica while the sync of the marker
+// in a partition directory is slow.
+func (f *txnFixture) loseDurableMarker(slow *cluster.Node, dir string) {
+	f.MoveReplicas(f.t, "a", []int32{1})
+	f.MoveReplicas(f.t, "b", []int32{3})
+	f.syncTopicA()
+	p := f.start().write("1")
+	var marked, delayed atomic.Bool
+	slow.TrapDisk(func(op faultfs.Op, path string) bool {
+		switch {
+		case !strings.Contains(path, dir) || !strings.HasSuffix(path, ".log"):
+		case op == faultfs.WriteAt:
+			marked.Store(true)
+		case op == faultfs.Sync && marked.Load() && !delayed.Swap(true):
+			time.Sleep(25 * time.Second)
+		}
+		return false
+	})
+	p.end(true)
+	f.Broker(3).PowerOff(f.t, rand.New(loseAll{}))
+	f.Broker(3).Start(f.t)
+	time.Sleep(time.Minute)
+	f.connect()
+	f.want(p, "1", "1")
+	f.wantLogged("hanging transaction", false)
 }
 
 func TestTransactionsWithRandomPrefixes(t *testing.T) {
@@ -307,6 +367,9 @@ func (f *txnFixture) cutRandomly(rng *rand.Rand) {
 			writeBackSome()
 			if commit := rng.IntN(3) > 0; left > 0 || rng.IntN(2) == 0 {
 				must.Succeed(f.t, p.tryEnd(commit))
+				if !f.v2 && !durable { // a repeated marker could commit the next transaction
+					time.Sleep(200 * time.Millisecond)
+				}
 				if commit {
 					committed = append(committed, value)
 				}

@@ -32,7 +32,6 @@ type Options struct {
 	Mux     *noderpc.Mux
 	// Crashed reports whether the broker's previous run ended without a clean shutdown.
 	Crashed func() bool
-	Uptime  time.Duration // of the machine; 0 if unknown
 	// Frozen means that the logs are served as they were found: no offset expires, and no transaction is aborted.
 	Frozen bool
 	// OwnGroups is set if groups are local to this broker, so that their share state stays in memory.

@@ -43,7 +43,7 @@ func (cs *Coordinators) makeTransactions() *coordinator.Router {
 	node := txnrecovery.Node{Mux: cs.o.Mux, Image: o.Image, Crashed: cs.o.Crashed, Syncs: synced.has, Clock: o.Clock,
 		Logger: o.Logger, Replicas: func() *replica.Manager { return cs.Markers.Replicas }}
 	node.Lifetime, cs.stopRecovery = context.WithCancel(context.Background())
-	cs.syncer, cs.epochs = txnrecovery.NewSyncer(node), txnrecovery.NewEpochs(node, cs.o.Uptime)
+	cs.syncer, cs.epochs = txnrecovery.NewSyncer(node), txnrecovery.NewEpochs(node)
 	o.Syncer, o.CheckEpochs = cs.syncer, cs.epochs.Check
 	cs.Transactions = coordinator.NewTransactions(o)
 	if !cs.o.Frozen {

@@ -174,7 +174,11 @@ func (s *transactionShard) writeMarkers(m txn.Markers) {
 		return
 	}
 	marker := Marker{Producer: m.Producer, Commit: m.Commit, CoordinatorEpoch: s.env.LeaderEpoch(), Version: m.Version}
-	s.t.o.Markers.Write(marker, existing, func(errs []error) {
+	write := s.t.o.Markers.Write
+	if s.syncs.markers[m.ID] {
+		write = s.t.writeSyncedMarkers
+	}
+	write(marker, existing, func(errs []error) {
 		s.env.Do(m.ID, func() *Write { return s.marked(m, existing, errs) }, func(err error) { s.retryOnError(m.ID, err) })
 	})
 }
@@ -216,12 +220,12 @@ func (s *transactionShard) marked(m txn.Markers, partitions []kafka.TopicPartiti
 	if !s.machine.MarkersWritten(m.ID, m.Producer, ended...) {
 		return nil
 	}
-	return s.completion(m.ID)
+	return s.write(s.machine.Complete(m.ID))
 }
 
 // complete closes a transaction once every partition has its marker.
 func (s *transactionShard) complete(id string) {
-	s.env.Do(id, func() *Write { return s.completion(id) }, func(err error) { s.retryOnError(id, err) })
+	s.env.Do(id, func() *Write { return s.write(s.machine.Complete(id)) }, func(err error) { s.retryOnError(id, err) })
 }
 
 // retryOnError schedules another attempt to complete a transaction, unless the write succeeded or this broker is no

@@ -5,13 +5,16 @@ import (
 	"fmt"
 	"slices"
 
+	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
 )
 
 // A transaction is durable if one of its partitions syncs each append. Each of its steps is then on disk before the
-// next begins: the added partitions, the records, the outcome, and the markers. The Complete record needs no sync,
-// because a coordinator that loses it only repeats the markers.
+// next begins: the added partitions, the records, the outcome, and the markers. A coordinator that loses the
+// Complete record repeats the markers. That record therefore needs a sync only if a repeated marker could commit the
+// first records of the next transaction, which takes transactions v1 and a partition that does not sync by itself.
 
 // Syncer makes partitions durable on demand.
 type Syncer interface {
@@ -30,12 +33,12 @@ var ErrRecordsLost = fmt.Errorf("%w: a broker crash has lost the transaction's r
 
 // transactionSyncs tracks the syncs that the transactions of a shard still need, by transactional id.
 type transactionSyncs struct {
-	responses map[string][]func(error)          // has an entry while the id's last record is being synced
-	markers   map[string][]kafka.TopicPartition // to be synced before the Complete record
+	responses map[string][]func(error) // has an entry while the id's last record is being synced
+	markers   map[string]bool          // the markers need a sync; the entry lasts until the Complete record
 }
 
 func newTransactionSyncs() transactionSyncs {
-	return transactionSyncs{responses: map[string][]func(error){}, markers: map[string][]kafka.TopicPartition{}}
+	return transactionSyncs{responses: map[string][]func(error){}, markers: map[string]bool{}}
 }
 
 // await calls done when the last record of an id is synced, or when an attempt has failed.
@@ -54,34 +57,41 @@ func (ts transactionSyncs) respond(id string, err error) {
 	delete(ts.responses, id)
 }
 
-// unsynced returns those of the candidates that a transaction with the given partitions has to sync.
-func (t *Transactions) unsynced(partitions []kafka.TopicPartition, candidates ...kafka.TopicPartition,
-) []kafka.TopicPartition {
-	syncs := func(tp kafka.TopicPartition) bool { return t.o.Syncer.Syncs(tp.Topic) }
-	if t.o.Syncer == nil || !slices.ContainsFunc(partitions, syncs) {
+func (t *Transactions) syncsItself(tp kafka.TopicPartition) bool { return t.o.Syncer.Syncs(tp.Topic) }
+
+func (t *Transactions) durable(partitions []kafka.TopicPartition) bool {
+	return t.o.Syncer != nil && slices.ContainsFunc(partitions, t.syncsItself)
+}
+
+// unsynced returns those of a transaction's partitions that the coordinator has to sync.
+func (t *Transactions) unsynced(partitions []kafka.TopicPartition) []kafka.TopicPartition {
+	if !t.durable(partitions) {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(candidates), syncs)
+	return slices.DeleteFunc(slices.Clone(partitions), t.syncsItself)
 }
 
 // syncState calls next once the last record of an id is as durable as its transaction requires.
 func (s *transactionShard) syncState(id string, next func()) {
-	own := s.t.unsynced(s.machine.Current(id).Partitions,
-		kafka.TopicPartition{Topic: kafka.TransactionsTopic, Partition: s.env.Partition()})
-	if len(own) == 0 {
+	v := s.machine.Current(id)
+	needed := s.t.durable(v.Partitions) ||
+		v.State == txn.CompleteCommit && v.ClientVersion < version2 && s.syncs.markers[id]
+	delete(s.syncs.markers, id)
+	if !needed || s.t.o.Syncer.Syncs(kafka.TransactionsTopic) {
 		next()
 		return
 	}
 	s.syncs.responses[id] = nil
-	s.sync(id, own, func() {
+	s.sync(id, func() {
 		next()
 		s.syncs.respond(id, nil)
 	})
 }
 
-// sync retries until the partitions are synced, and then calls next on the loop. It ends when the shard is unloaded.
-func (s *transactionShard) sync(id string, partitions []kafka.TopicPartition, next func()) {
-	s.t.o.Syncer.Sync(partitions, PendingCommit{}, func(err error) {
+// sync retries until the shard's log is synced, and then calls next on the loop. It ends when the shard is unloaded.
+func (s *transactionShard) sync(id string, next func()) {
+	own := []kafka.TopicPartition{{Topic: kafka.TransactionsTopic, Partition: s.env.Partition()}}
+	s.t.o.Syncer.Sync(own, PendingCommit{}, func(err error) {
 		s.env.Do(id, func() *Write {
 			if err == nil {
 				next()
@@ -91,7 +101,7 @@ func (s *transactionShard) sync(id string, partitions []kafka.TopicPartition, ne
 				s.t.o.Logger.Info("retrying the sync of a transaction", "transactional id", id, "error", err)
 			}
 			s.syncs.respond(id, syncError(err))
-			s.t.o.Timer(s.t.o.RetryAfter, func() { s.sync(id, partitions, next) })
+			s.t.o.Timer(s.t.o.RetryAfter, func() { s.sync(id, next) })
 			return nil
 		}, nil)
 	})
@@ -107,21 +117,38 @@ func syncError(cause error) error {
 
 // beginMarkers writes the markers of a transaction for the first time.
 func (s *transactionShard) beginMarkers(m txn.Markers) {
-	if unsynced := s.t.unsynced(m.Partitions, m.Partitions...); len(unsynced) > 0 {
-		s.syncs.markers[m.ID] = unsynced
-	}
+	s.syncs.markers[m.ID] = len(s.t.unsynced(m.Partitions)) > 0
 	s.writeMarkers(m)
 }
 
-// completion returns the Complete record of a transaction. If the markers need a sync, it writes the record after that.
-func (s *transactionShard) completion(id string) *Write {
-	w, unsynced := s.machine.Complete(id), s.syncs.markers[id]
-	if w == nil || unsynced == nil {
-		return s.write(w)
-	}
-	s.sync(id, unsynced, func() {
-		delete(s.syncs.markers, id)
-		s.complete(id)
+// writeSyncedMarkers is like MarkerWriter.Write, but a marker succeeds only once it is synced. Until then, the
+// transaction keeps listing the partition, so a leader that has lost the marker waits for the retry.
+func (t *Transactions) writeSyncedMarkers(m Marker, partitions []kafka.TopicPartition, done func(errs []error)) {
+	before := t.o.Image()
+	t.o.Markers.Write(m, partitions, func(errs []error) {
+		var written []kafka.TopicPartition
+		var indexes []int
+		for i, tp := range partitions {
+			if errs[i] == nil && !t.syncsItself(tp) {
+				written, indexes = append(written, tp), append(indexes, i)
+			}
+		}
+		t.o.Syncer.Sync(written, PendingCommit{}, func(err error) {
+			for _, i := range indexes {
+				if err != nil {
+					errs[i] = syncError(err)
+				} else if leaderEpochIn(t.o.Image(), partitions[i]) != leaderEpochIn(before, partitions[i]) {
+					errs[i] = replica.ErrNotLeader // the marker may have been lost before the sync
+				}
+			}
+			done(errs)
+		})
 	})
-	return nil
+}
+
+func leaderEpochIn(image *metadata.Image, tp kafka.TopicPartition) int32 {
+	if topic := image.Topic(tp.Topic); topic != nil && topic.Partition(tp.Partition) != nil {
+		return topic.Partition(tp.Partition).LeaderEpoch
+	}
+	return replica.NoEpoch
 }

@@ -26,7 +26,7 @@ type TransactionsOptions struct {
 	Timer   replica.Timer
 	Syncer  Syncer
 	// CheckEpochs looks up a producer id in all partitions; see txn.StateMachine.Unchecked. It must not block.
-	CheckEpochs func(producerID, updatedMs int64, done func(txn.EpochCheck))
+	CheckEpochs func(producerID int64, done func(txn.EpochCheck))
 	// ExpireEvery is the interval of the check for expired ids
 	// (transaction.remove.expired.transaction.cleanup.interval.ms).
 	ExpireEvery time.Duration
@@ -143,11 +143,11 @@ func (t *Transactions) Init(id string, timeoutMs int32, expected txn.Producer, d
 		}
 		done(producer, err)
 	}
-	var producerID, updatedMs int64
+	var producerID int64
 	var unchecked bool
 	t.change(id, expected, func(s *transactionShard) (w *txn.Write, err error) {
 		if t.o.CheckEpochs != nil {
-			producerID, updatedMs, unchecked = s.machine.Unchecked(id)
+			producerID, unchecked = s.machine.Unchecked(id)
 		}
 		if !unchecked {
 			producer, w, err = s.machine.Init(id, timeoutMs, expected, s.nowMs())
@@ -158,7 +158,7 @@ func (t *Transactions) Init(id string, timeoutMs int32, expected txn.Producer, d
 			respond(err)
 			return
 		}
-		t.o.CheckEpochs(producerID, updatedMs, func(c txn.EpochCheck) {
+		t.o.CheckEpochs(producerID, func(c txn.EpochCheck) {
 			t.change(id, expected, func(s *transactionShard) (w *txn.Write, err error) {
 				producer, w, err = s.machine.InitChecked(id, timeoutMs, expected, c, s.nowMs())
 				return w, err
@@ -214,7 +214,7 @@ func (t *Transactions) End(id string, p txn.Producer, commit bool, version int16
 	t.change(id, p, func(s *transactionShard) (w *txn.Write, err error) {
 		if next, w, err = s.machine.End(id, p, commit, version, s.nowMs()); w != nil && commit {
 			before = s.machine.Current(id)
-			if unsynced = t.unsynced(before.Partitions, before.Partitions...); len(unsynced) > 0 {
+			if unsynced = t.unsynced(before.Partitions); len(unsynced) > 0 {
 				return nil, nil // the records must be durable before the outcome
 			}
 		}

@@ -123,7 +123,7 @@ func (m *StateMachine) Replay(key, value []byte) error {
 	}
 	v.LastEpoch = lastEpochOf(v, previous)
 	m.byID[id] = &txn{Value: v, targets: written.with(v.Partitions)}
-	m.byID[id].loaded = loadedState{producerID: v.ID, updatedMs: v.LastUpdateMs, unchecked: true}
+	m.byID[id].loaded = loadedState{producerID: v.ID, unchecked: true}
 	return nil
 }
 

@@ -12,7 +12,6 @@ import (
 // loadedState describes the record from which an id was loaded.
 type loadedState struct {
 	producerID int64
-	updatedMs  int64
 	unchecked  bool // later records may have been lost
 	replaced   bool // the producer id was replaced for that reason
 }
@@ -23,31 +22,27 @@ type EpochCheck struct {
 	Highest    int16 // the highest epoch of a batch or marker, or NoProducerEpoch
 	Written    int16 // the highest epoch in which the producer may have written records
 	Complete   bool  // all brokers have responded
-	// MayHaveLost means that the coordinator may have lost epochs of which no partition knows.
-	MayHaveLost bool
 }
 
-// Unchecked reports whether the next producer of an id needs an [EpochCheck]. updatedMs is the time of the record from
-// which the id was loaded.
-func (m *StateMachine) Unchecked(id string) (producerID, updatedMs int64, ok bool) {
+// Unchecked reports whether the next producer of an id needs an [EpochCheck].
+func (m *StateMachine) Unchecked(id string) (producerID int64, ok bool) {
 	t := m.byID[id]
 	if t == nil || !t.loaded.unchecked || t.loaded.producerID != t.ID || t.blocked() || !t.State.idle() {
-		return NoProducerID, 0, false
+		return NoProducerID, false
 	}
-	return t.ID, t.loaded.updatedMs, true
+	return t.ID, true
 }
 
-// InitChecked is like [StateMachine.Init], but replaces the producer id if epochs may have been lost. A higher epoch
-// would not do, because the highest one that was issued is unknown. The caller has validated the timeout.
+// InitChecked is like [StateMachine.Init], but replaces the producer id if a partition has a lost epoch. A higher
+// epoch would not do, because the highest one that was issued is unknown. The caller has validated the timeout.
 func (m *StateMachine) InitChecked(id string, timeoutMs int32, expected Producer, c EpochCheck,
 	nowMs int64) (Producer, *Write, error) {
-	if producerID, _, ok := m.Unchecked(id); !ok || producerID != c.ProducerID {
+	if producerID, ok := m.Unchecked(id); !ok || producerID != c.ProducerID {
 		return m.Init(id, timeoutMs, expected, nowMs)
 	}
 	t, resumes := m.byID[id], expected != NoProducer
-	lost := c.Highest > t.Epoch || c.MayHaveLost && (!resumes || expected.ID == t.ID && expected.Epoch > t.Epoch)
-	if !lost {
-		t.loaded.unchecked = !c.Complete || c.MayHaveLost
+	if c.Highest <= t.Epoch {
+		t.loaded.unchecked = !c.Complete
 		return m.Init(id, timeoutMs, expected, nowMs)
 	}
 	if resumes && (expected.ID != t.ID || expected.Epoch < max(t.Epoch, c.Written)) {
@@ -59,7 +54,8 @@ func (m *StateMachine) InitChecked(id string, timeoutMs int32, expected Producer
 	}
 	t.loaded.replaced = true
 	next := newValue()
-	next.Producer, next.TimeoutMs, next.LastUpdateMs = Producer{ID: producerID}, timeoutMs, nowMs
+	// Flink takes epoch 0 for an id that was never used, and then stops looking for transactions to abort.
+	next.Producer, next.TimeoutMs, next.LastUpdateMs = Producer{ID: producerID, Epoch: 1}, timeoutMs, nowMs
 	next.ClientVersion = t.ClientVersion
 	return next.Producer, m.write(id, t.Value, next), nil
 }

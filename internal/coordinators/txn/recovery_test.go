@@ -6,18 +6,18 @@ import (
 )
 
 func TestInitReplacesTheProducerIDOnlyAfterALoss(t *testing.T) {
-	bumped, replaced, ahead := Producer{0, 6}, Producer{1, 0}, EpochCheck{Highest: 9, Written: 8}
+	bumped, replaced, ahead := Producer{0, 6}, Producer{1, 1}, EpochCheck{Highest: 9, Written: 8}
 	for name, c := range map[string]struct {
 		check          EpochCheck
 		expected, want Producer
 	}{
-		"nothing lost":               {EpochCheck{Highest: 5, Written: 5}, NoProducer, bumped},
+		"nothing lost":               {EpochCheck{Highest: 5, Written: 5, Complete: true}, NoProducer, bumped},
 		"partition is ahead":         {ahead, NoProducer, replaced},
 		"survivor resumes":           {ahead, Producer{0, 9}, replaced},
 		"zombie resumes":             {ahead, Producer{0, 5}, NoProducer},
-		"restart after a crash":      {EpochCheck{MayHaveLost: true}, NoProducer, replaced},
-		"resumption after a crash":   {EpochCheck{MayHaveLost: true}, Producer{0, 5}, bumped},
-		"zombie after a crash":       {EpochCheck{MayHaveLost: true}, Producer{0, 4}, NoProducer},
+		"a broker is away":           {EpochCheck{}, NoProducer, bumped},
+		"resumption without a loss":  {EpochCheck{}, Producer{0, 5}, bumped},
+		"zombie without a loss":      {EpochCheck{}, Producer{0, 4}, NoProducer},
 		"later epoch without a loss": {EpochCheck{}, Producer{0, 9}, NoProducer},
 	} {
 		m := New(Options{MaxTimeoutMs: 1, Version: func() int16 { return version2 },

@@ -2,11 +2,9 @@ package txnrecovery
 
 import (
 	"context"
-	"time"
 
 	"tidemark/internal/cluster/noderpc"
 	"tidemark/internal/coordinators/txn"
-	"tidemark/internal/kafka"
 )
 
 const askEpochs noderpc.Kind[[]int64, []producerEpochs] = "txn-epochs"
@@ -21,23 +19,19 @@ type epochReplies = map[int32]noderpc.Reply[[]producerEpochs]
 
 // Epochs looks up the epochs of producers in all partitions of the cluster.
 type Epochs struct {
-	node                Node
-	startedMs, bootedMs int64
-	lookups             batcher[int64, epochReplies]
+	node    Node
+	lookups batcher[int64, epochReplies]
 }
 
-// NewEpochs returns an Epochs for a broker that is starting. uptime is that of its machine, or 0 if unknown.
-func NewEpochs(n Node, uptime time.Duration) *Epochs {
-	e := &Epochs{node: n, startedMs: n.Clock().UnixMilli()}
-	if uptime > 0 {
-		e.bootedMs = e.startedMs - uptime.Milliseconds()
-	}
+// NewEpochs returns a broker's Epochs.
+func NewEpochs(n Node) *Epochs {
+	e := &Epochs{node: n}
 	e.lookups.run = func(ids []int64) epochReplies { return askBrokers(n, askEpochs, ids) }
 	return e
 }
 
-// Check looks up a producer id whose coordinator has loaded a record of the time updatedMs. It does not block.
-func (e *Epochs) Check(producerID, updatedMs int64, done func(txn.EpochCheck)) {
+// Check looks up a producer id. It does not block.
+func (e *Epochs) Check(producerID int64, done func(txn.EpochCheck)) {
 	e.lookups.add([]int64{producerID}, func(replies epochReplies) {
 		c := txn.EpochCheck{ProducerID: producerID, Highest: txn.NoProducerEpoch, Written: txn.NoProducerEpoch,
 			Complete: true}
@@ -50,9 +44,6 @@ func (e *Epochs) Check(producerID, updatedMs int64, done func(txn.EpochCheck)) {
 				}
 			}
 		}
-		// A crash without a reboot normally loses nothing, so it counts only if some partitions could not be checked.
-		c.MayHaveLost = e.node.Crashed() && !e.node.Syncs(kafka.TransactionsTopic) &&
-			(updatedMs <= e.bootedMs || updatedMs <= e.startedMs && !c.Complete)
 		done(c)
 	})
 }

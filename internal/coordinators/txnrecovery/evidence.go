@@ -23,22 +23,14 @@ type coordinatorView struct {
 	states       map[int64]*producerState
 	partitions   map[int64]int32
 	leaders      map[int32]int32 // the broker that has responded for each partition
-	brokers      []int32         // those that have responded
 	allResponded bool
 	unsupported  bool // a coordinator runs Kafka or an older release
-	unreachable  bool // an unfenced broker has not responded
 }
 
 // combineStates accepts a response only from a partition's leader, in its current leader epoch.
 func combineStates(topic *metadata.Topic, replies map[int32]noderpc.Reply[[]coordinatorStates]) coordinatorView {
 	v := coordinatorView{states: map[int64]*producerState{}, partitions: map[int64]int32{},
 		leaders: map[int32]int32{}, allResponded: true}
-	for id, reply := range replies {
-		if reply.Err == nil {
-			v.brokers = append(v.brokers, id)
-		}
-		v.unreachable = v.unreachable || reply.Err != nil && !unsupported(reply.Err)
-	}
 	for id, p := range topic.Partitions() {
 		reply := replies[p.Leader]
 		i := slices.IndexFunc(reply.Response, func(c coordinatorStates) bool {
@@ -75,8 +67,7 @@ func (r *Resolver) serveStates(ctx context.Context, producerIDs []int64) (all []
 			}
 			c := coordinatorStates{Partition: id, LeaderEpoch: leaderEpoch}
 			for _, v := range states {
-				c.Producers = append(c.Producers, producerState{ProducerID: v.ID, Epoch: v.Epoch, State: v.State,
-					Version: v.ClientVersion, StartMs: v.StartMs, UpdatedMs: v.LastUpdateMs, Partitions: v.Partitions})
+				c.Producers = append(c.Producers, stateOf(v))
 			}
 			results <- []coordinatorStates{c}
 		})

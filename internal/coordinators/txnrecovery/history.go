@@ -5,14 +5,13 @@ import (
 	"slices"
 
 	"tidemark/internal/cluster/noderpc"
-	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/kafka"
 )
 
 const (
 	askHistory noderpc.Kind[historyRequest, []history] = "txn-history"
-	// askCommits returns the producer epochs for which one of a broker's replicas has a commit marker.
+	// askCommits is sent only by version 0.5.0, which delays transactions until every broker has responded to it.
 	askCommits noderpc.Kind[[]txn.Producer, []txn.Producer] = "txn-commits"
 )
 
@@ -23,126 +22,99 @@ type historyRequest struct {
 	Partitions  []kafka.TopicPartition
 }
 
-func producersOf(checks []*check) (all []txn.Producer) {
-	for _, c := range checks {
-		all = append(all, c.producer())
+// history is what a coordinator knows about one epoch of a producer.
+type history struct {
+	// Committed means that the epoch ended with a commit under transactions v2, and that no marker will follow.
+	Committed bool
+	// Outcomes is used only between brokers of version 0.5.0. They accept an empty list as "unknown".
+	Outcomes []struct {
+		Commit    bool
+		DecidedMs int64
 	}
-	return all
 }
 
-// addHistory searches the log of each producer's coordinator, or of all coordinators if none has the producer id
-// anymore. It returns the checks for which that has failed.
-func (r *Resolver) addHistory(checks []*check, view coordinatorView) map[*check]bool {
-	failed := map[*check]bool{}
+// resolveFromHistory ends hanging transactions according to the log of each producer's coordinator, or of all
+// coordinators if none has the producer id anymore. A transaction stays open if its search fails.
+func (r *Resolver) resolveFromHistory(checks []*check, view coordinatorView) {
+	committed, failed := map[*check]bool{}, map[*check]bool{}
 	for coordinator, leader := range view.leaders {
 		var own []*check
 		q := historyRequest{Coordinator: coordinator}
 		for _, c := range checks {
 			if id, known := view.partitions[c.open.ProducerID]; !failed[c] && (!known || id == coordinator) {
-				own, q.Partitions = append(own, c), append(q.Partitions, c.partition)
+				own, q.Producers = append(own, c), append(q.Producers, c.producer())
 			}
 		}
-		if q.Producers = producersOf(own); len(own) == 0 {
+		if len(own) == 0 {
 			continue
 		}
+		// For real partitions, version 0.5.0 would list Outcomes, which can exceed the size limit of a response.
+		q.Partitions = make([]kafka.TopicPartition, len(own))
 		found, err := askHistory.Call(r.node.Lifetime, r.node.Mux, leader, q)
 		if err != nil && r.node.Lifetime.Err() == nil {
 			r.node.Logger.Info("cannot search a transaction coordinator's log; retrying", "partition", coordinator,
 				"broker", leader, "error", err)
 		}
 		for i, c := range own {
-			if failed[c] = err != nil || len(found) != len(own); !failed[c] {
-				c.history.merge(found[i])
-			}
+			failed[c] = err != nil || len(found) != len(own)
+			committed[c] = committed[c] || !failed[c] && found[i].Committed
 		}
 	}
-	return failed
-}
-
-func (h *history) merge(other history) {
-	h.Committed = h.Committed || other.Committed
-	if len(other.Outcomes) > len(h.Outcomes) {
-		h.Outcomes = other.Outcomes
+	for _, c := range checks {
+		if committed[c] || !failed[c] {
+			r.end(c, committed[c])
+		}
 	}
 }
 
-// serveHistory also responds if the broker has just lost the leadership, because its log still has the records.
-func (r *Resolver) serveHistory(ctx context.Context, q historyRequest) (all []history, _ error) {
-	p, err := r.node.Replicas().Partition(kafka.TransactionsTopic, q.Coordinator)
+// serveHistory reads the log only if the current state is not enough, because version 0.5.0 also asks about live
+// transactions, and delays them until it has the response.
+func (r *Resolver) serveHistory(ctx context.Context, q historyRequest) ([]history, error) {
+	states, err := r.currentStates(ctx, q)
 	if err != nil {
 		return nil, err
 	}
-	found, err := searchStates(ctx, p, q.Producers)
-	if err != nil {
+	all := make([]history, min(len(q.Producers), len(q.Partitions)))
+	s := commitSearch{pending: map[int64][]int16{}, committed: map[txn.Producer]bool{}}
+	for i, p := range q.Producers[:len(all)] {
+		d := decide(states[p.ID], q.Partitions[i], p.Epoch)
+		all[i].Committed = d == commit
+		if d == search && !slices.Contains(s.pending[p.ID], p.Epoch) {
+			s.pending[p.ID] = append(s.pending[p.ID], p.Epoch)
+		}
+	}
+	if s.partition, err = r.node.Replicas().Partition(kafka.TransactionsTopic, q.Coordinator); err != nil {
 		return nil, err
 	}
-	for i := range min(len(q.Producers), len(q.Partitions)) {
-		all = append(all, historyOf(found[q.Producers[i].ID], q.Producers[i].Epoch, q.Partitions[i]))
+	if err := s.run(ctx); err != nil {
+		return nil, err
+	}
+	for i := range all {
+		all[i].Committed = all[i].Committed || s.committed[q.Producers[i]]
 	}
 	return all, nil
 }
 
-// addCommits has brokers search their replicas for commit markers, and reports whether all have done so.
-func (r *Resolver) addCommits(checks []*check, brokers []int32) (complete bool) {
-	checks = slices.DeleteFunc(slices.Clone(checks), func(c *check) bool { return c.history.Committed })
-	if len(checks) == 0 {
-		return true
+func (r *Resolver) currentStates(ctx context.Context, q historyRequest) (map[int64]*producerState, error) {
+	var producerIDs []int64
+	for _, p := range q.Producers {
+		producerIDs = append(producerIDs, p.ID)
 	}
-	requests := map[int32][]txn.Producer{}
-	for _, id := range brokers {
-		requests[id] = producersOf(checks)
-	}
-	complete = true
-	for _, reply := range askCommits.CallEach(r.node.Lifetime, r.node.Mux, requests) {
-		complete = complete && reply.Err == nil
-		for _, c := range checks {
-			c.history.Committed = c.history.Committed || slices.Contains(reply.Response, c.producer())
+	slices.Sort(producerIDs)
+	states, done := map[int64]*producerState{}, make(chan error, 1)
+	r.transactions.StatesOf(q.Coordinator, producerIDs, func(values []txn.Value, _ int32, err error) {
+		for _, v := range values {
+			states[v.ID] = new(stateOf(v))
 		}
+		done <- err
+	})
+	select {
+	case err := <-done:
+		return states, err
+	case <-ctx.Done():
+		return nil, ctx.Err()
 	}
-	return complete
 }
 
-// serveCommits searches the replicas in which a producer has a later epoch.
-func (r *Resolver) serveCommits(ctx context.Context, producers []txn.Producer) (committed []txn.Producer, _ error) {
-	remaining := map[txn.Producer]bool{}
-	for _, producer := range producers {
-		remaining[producer] = true
-	}
-	for _, p := range r.node.Replicas().Partitions() {
-		log, err := p.Log()
-		if err != nil || log == nil {
-			continue
-		}
-		var ended []txn.Producer
-		for producer := range remaining {
-			if entry, known := log.Producer(producer.ID); known && entry.ProducerEpoch > producer.Epoch {
-				ended = append(ended, producer)
-			}
-		}
-		found := searchBatches(ctx, p, ended)
-		for _, producer := range ended {
-			if showsCommit(found.items[producer.ID], producer.Epoch) {
-				committed = append(committed, producer)
-				delete(remaining, producer)
-			}
-		}
-	}
-	return committed, ctx.Err()
-}
-
-func (r *Resolver) addPositions(checks []*check) {
-	byReplica := map[*replica.Partition][]*check{}
-	for _, c := range checks {
-		if len(c.history.Outcomes) > 0 {
-			byReplica[c.replica] = append(byReplica[c.replica], c)
-		}
-	}
-	for p, own := range byReplica {
-		found := searchBatches(r.node.Lifetime, p, producersOf(own))
-		for _, c := range own {
-			if id := c.open.ProducerID; found.covered[id] {
-				c.position = positionOf(found.items[id], c.open.ProducerEpoch)
-			}
-		}
-	}
-}
+// serveCommits reports no commit markers, so that the sender relies on the coordinator alone.
+func serveCommits(context.Context, []txn.Producer) ([]txn.Producer, error) { return nil, nil }

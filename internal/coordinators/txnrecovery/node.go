@@ -30,7 +30,7 @@ type Node struct {
 func Serve(r *Resolver, e *Epochs, s *Syncer) {
 	askStates.Handle(r.node.Mux, r.serveStates)
 	askHistory.Handle(r.node.Mux, r.serveHistory)
-	askCommits.Handle(r.node.Mux, r.serveCommits)
+	askCommits.Handle(r.node.Mux, serveCommits)
 	askEpochs.Handle(e.node.Mux, e.serve)
 	askSync.Handle(s.node.Mux, s.serve)
 }

@@ -19,15 +19,13 @@ import (
 const (
 	minBackoff = 10 * time.Millisecond
 	maxBackoff = 5 * time.Second
-	// maxDelay limits how long a live transaction waits for failing searches, and an abort for an unreachable broker
-	// that is not the coordinator.
-	maxDelay = 30 * time.Second
-	// maxSearchDelay limits how long an abort waits for such a broker if it responds, but cannot finish its search.
-	maxSearchDelay = 15 * time.Minute
 )
 
 // Resolver ends hanging transactions in the partitions that this broker leads. A log loses records only across an
 // election, so it checks the transactions that are open when their partition or any coordinator gets a new leader.
+//
+// The batches and markers of an open transaction never wait for its check. Only those of a later epoch do, which a
+// coordinator does not allow while the transaction is live.
 type Resolver struct {
 	node         Node
 	transactions *coordinator.Transactions
@@ -36,7 +34,7 @@ type Resolver struct {
 
 	mu      locks.Mutex                // a leaf
 	elected map[*replica.Partition]int // counts the calls of Check, until discover has handled the last one
-	tracked map[txnKey]progress
+	tracked map[txnKey]stage
 	running bool
 }
 
@@ -52,26 +50,20 @@ func keyOf(p *replica.Partition, open replica.OpenTxn) txnKey {
 	return txnKey{p, open.LeaderEpoch, open.ProducerID, open.FirstOffset}
 }
 
-type progress struct {
-	since time.Time
-	stage stage
-}
-
-// stage says which of a producer's batches and markers may follow its open transaction. The others wait.
+// stage is the progress of an open transaction's check.
 type stage int
 
 const (
-	checking  stage = iota // none
-	sameEpoch              // those of its epoch; a later transaction would otherwise commit its records
-	anyEpoch               // all, because no decision is possible for now
-	settled                // all, and no further check is needed before the next election
+	checking  stage = iota // the producer's later transactions wait, because their markers would also end this one
+	postponed              // no decision is possible for now, so nothing waits
+	settled                // no further check is needed before the next election
 )
 
-// check is one attempt to decide on a transaction.
+// check is one attempt to decide on a transaction. The coordinators must be asked after the partition was read, and a
+// marker may be written only if the transaction is unchanged since then. Otherwise it may have ended normally.
 type check struct {
-	evidence
 	replica *replica.Partition
-	waited  time.Duration
+	open    replica.OpenTxn
 }
 
 func (c *check) producer() txn.Producer {
@@ -81,7 +73,7 @@ func (c *check) producer() txn.Producer {
 // NewResolver returns a broker's Resolver. markers writes to local partitions.
 func NewResolver(n Node, transactions *coordinator.Transactions, markers coordinator.MarkerWriter) *Resolver {
 	return &Resolver{node: n, transactions: transactions, markers: markers, wake: await.NewSignal(),
-		elected: map[*replica.Partition]int{}, tracked: map[txnKey]progress{}}
+		elected: map[*replica.Partition]int{}, tracked: map[txnKey]stage{}}
 }
 
 // Check schedules a check of the open transactions in partitions. It must follow each election of this broker.
@@ -123,28 +115,16 @@ func (r *Resolver) DelaysMarker(tp kafka.TopicPartition, m coordinator.Marker) b
 	if _, err := p.Leading(); errors.Is(err, replica.ErrNotLeader) {
 		return true // the broker could be elected between this check and the append
 	}
-	open, _ := p.OpenTxn(m.Producer.ID)
-	// An operator's abort is meant for the open transaction. It repeats the partition's coordinator epoch.
-	if !m.Commit && m.Producer.Epoch == open.ProducerEpoch && m.CoordinatorEpoch <= max(open.CoordinatorEpoch, 0) {
-		return false
-	}
-	if m.Version >= version2 {
-		m.Producer.Epoch-- // the epoch of the transaction's records
-	}
-	return r.delays(p, m.Producer, m.Commit && mayRepeat(open, m.Version, m.CoordinatorEpoch))
-}
-
-// mayRepeat reports whether a coordinator's marker may belong to an earlier transaction than the open one, although the
-// producer epochs match. That takes transactions v1 and a coordinator that has lost records, and so has been elected,
-// since the producer's last marker.
-func mayRepeat(open replica.OpenTxn, version int16, coordinatorEpoch int32) bool {
-	return version < version2 && coordinatorEpoch != open.CoordinatorEpoch
+	// A transaction's own marker has the next epoch with transactions v2, or if it fences the producer. m.Version does
+	// not tell, because older versions of the request lack it.
+	m.Producer.Epoch--
+	return r.delays(p, m.Producer)
 }
 
 // Admit waits briefly while a producer's batch could become part of a hanging transaction. If it returns false, the
 // producer must retry. r may be nil.
 func (r *Resolver) Admit(ctx context.Context, p *replica.Partition, producer txn.Producer) bool {
-	for waited := time.Duration(0); r != nil && r.delays(p, producer, false); waited += minBackoff {
+	for waited := time.Duration(0); r != nil && r.delays(p, producer); waited += minBackoff {
 		if waited >= lookupTimeout || !await.Sleep(ctx, minBackoff) {
 			return false
 		}
@@ -152,24 +132,15 @@ func (r *Resolver) Admit(ctx context.Context, p *replica.Partition, producer txn
 	return true
 }
 
-// doubts reports whether the logs must confirm that an open transaction is the producer's current one, although the
-// epochs match. Usually they need not, so that a failover takes no longer.
-func (r *Resolver) doubts(open replica.OpenTxn, mayRepeatCommit bool) bool {
-	return mayRepeatCommit || open.Inherited && r.node.Crashed()
-}
-
-func (r *Resolver) delays(p *replica.Partition, producer txn.Producer, mayRepeatCommit bool) bool {
+func (r *Resolver) delays(p *replica.Partition, producer txn.Producer) bool {
 	open, ok := p.OpenTxn(producer.ID)
-	if !ok || producer.Epoch < open.ProducerEpoch ||
-		producer.Epoch == open.ProducerEpoch && !r.doubts(open, mayRepeatCommit) {
+	if !ok || producer.Epoch <= open.ProducerEpoch {
 		return false
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	state, tracked := r.tracked[keyOf(p, open)]
-	allowed := state.stage >= anyEpoch || state.stage == sameEpoch && producer.Epoch == open.ProducerEpoch ||
-		!tracked && !open.Inherited
-	if allowed && r.elected[p] == 0 {
+	if r.elected[p] == 0 && (state != checking || !tracked && !open.Inherited) {
 		return false
 	}
 	r.wake.Raise()
@@ -210,7 +181,7 @@ func (r *Resolver) discover() bool {
 		all := p.OpenTxns()
 		r.mu.Lock()
 		for _, open := range all {
-			r.tracked[keyOf(p, open)] = progress{since: r.node.Clock()}
+			r.tracked[keyOf(p, open)] = checking
 		}
 		if r.elected[p] == calls {
 			delete(r.elected, p)
@@ -231,9 +202,8 @@ func (r *Resolver) unsettled() (checks []*check) {
 			r.mu.Lock()
 			delete(r.tracked, key)
 			r.mu.Unlock()
-		case state.stage != settled:
-			checks = append(checks, &check{evidence: evidence{partition: key.replica.Name(), open: open},
-				replica: key.replica, waited: r.node.Clock().Sub(state.since).Abs()})
+		case state != settled:
+			checks = append(checks, &check{key.replica, open})
 		}
 	}
 	return checks
@@ -242,8 +212,7 @@ func (r *Resolver) unsettled() (checks []*check) {
 func (r *Resolver) update(c *check, next stage) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	key := keyOf(c.replica, c.open)
-	r.tracked[key] = progress{r.tracked[key].since, next}
+	r.tracked[keyOf(c.replica, c.open)] = next
 }
 
 func (r *Resolver) resolve(checks []*check) {
@@ -260,52 +229,25 @@ func (r *Resolver) resolve(checks []*check) {
 		return
 	}
 	view := combineStates(topic, replies)
-	var active, hanging []*check
+	var searches []*check
 	for _, c := range checks {
-		c.state, c.allResponded = view.states[c.open.ProducerID], view.allResponded
+		state := view.states[c.open.ProducerID]
+		unknown := state == nil && !view.allResponded
 		current, _ := c.replica.OpenTxn(c.open.ProducerID)
-		mayRepeatCommit := c.state != nil && c.state.State == txn.PrepareCommit &&
-			mayRepeat(c.open, c.state.Version, topic.Partition(view.partitions[c.open.ProducerID]).LeaderEpoch)
-		switch d := decide(c.evidence); {
-		case d == live && !r.doubts(c.open, mayRepeatCommit):
-			r.update(c, settled)
-		case awaitsRepair(c.replica):
-			r.update(c, anyEpoch)
-		case d == undecided && view.unsupported:
-			r.update(c, anyEpoch)
-		case d == undecided: // no time limit, because a returning coordinator may repeat an earlier marker at once
-			r.update(c, checking)
-		case current != c.open:
-		case d == live:
-			active = append(active, c)
-		default:
-			hanging = append(hanging, c)
-		}
-	}
-	r.resolveFromLogs(active, view) // their producers do not wait for the longer search
-	r.resolveFromLogs(hanging, view)
-}
-
-func (r *Resolver) resolveFromLogs(checks []*check, view coordinatorView) {
-	failed := r.addHistory(checks, view)
-	complete := r.addCommits(checks, view.brokers)
-	r.addPositions(checks)
-	for _, c := range checks {
-		switch d := decide(c.evidence); {
-		case r.node.Lifetime.Err() != nil: // the search was cut short
-		case (d == live || d == unlisted) && (!complete || failed[c]) && c.waited < maxDelay:
+		switch d := decide(state, c.replica.Name(), c.open.ProducerEpoch); {
 		case d == live:
 			r.update(c, settled)
-		case d == unlisted && c.state.Version < version2: // the next transaction has the same epoch
+		case awaitsRepair(c.replica), unknown && view.unsupported:
+			r.update(c, postponed)
+		case unknown, d == unlisted, current != c.open:
 			r.update(c, checking)
-		case d == unlisted:
-			r.update(c, sameEpoch)
-		case failed[c] && d != commitV2:
-		case d == abort && (!complete && c.waited < maxSearchDelay || view.unreachable && c.waited < maxDelay):
+		case d == search:
+			searches = append(searches, c)
 		default:
-			r.end(c, d)
+			r.end(c, d == commit)
 		}
 	}
+	r.resolveFromHistory(searches, view)
 }
 
 // awaitsRepair reports whether a log has lost a range, which may include markers that another replica still has.
@@ -315,19 +257,19 @@ func awaitsRepair(p *replica.Partition) bool {
 }
 
 // end writes a marker. If that fails, the transaction stays open and is checked again.
-func (r *Resolver) end(c *check, d decision) {
+func (r *Resolver) end(c *check, committed bool) {
 	// The coordinator epoch is unchanged, so that the marker fences no coordinator.
-	m := coordinator.Marker{Producer: c.producer(), Commit: d == commitV1 || d == commitV2,
+	m := coordinator.Marker{Producer: c.producer(), Commit: committed,
 		CoordinatorEpoch: max(c.open.CoordinatorEpoch, 0), Ends: &c.open}
-	if (d == commitV2 || d == abort) && m.Producer.Epoch < math.MaxInt16 {
+	if m.Producer.Epoch < math.MaxInt16 { // the producer must not continue the transaction
 		m.Producer.Epoch++
 	}
 	message := "aborted a hanging transaction that its coordinator no longer tracks; no commit was found"
 	if m.Commit {
 		message = "committed a hanging transaction whose commit marker was lost"
 	}
-	r.markers.Write(m, []kafka.TopicPartition{c.partition}, func(errs []error) {
-		logger := r.node.Logger.With("partition", c.partition.String(), "producer id", c.open.ProducerID,
+	r.markers.Write(m, []kafka.TopicPartition{c.replica.Name()}, func(errs []error) {
+		logger := r.node.Logger.With("partition", c.replica.Name().String(), "producer id", c.open.ProducerID,
 			"producer epoch", c.open.ProducerEpoch, "first offset", c.open.FirstOffset)
 		if err := errs[0]; err != nil && !errors.Is(err, coordinator.ErrTimedOut) {
 			logger.Debug("cannot end a hanging transaction yet", "error", err)

@@ -1,6 +1,11 @@
 package txnrecovery
 
 import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,8 +20,10 @@ import (
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/logdir"
 	"tidemark/record"
+	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
 )
 
 type idleScheduler struct{}
@@ -26,8 +33,7 @@ func (idleScheduler) After(time.Duration, func())                {}
 func (idleScheduler) Every(time.Duration, time.Duration, func()) {}
 
 // replicasOf returns the partitions of broker 1.
-func replicasOf(t *testing.T, image *metadata.Image) *replica.Manager {
-	fs := vfs.NewMem()
+func replicasOf(t *testing.T, fs vfs.FS, image *metadata.Image) *replica.Manager {
 	dirs, err := logdir.Open(logdir.Options{FS: fs, Dirs: []string{"/data"}, Settings: logdir.DefaultSettings(),
 		Clock: time.Now, NewID: func() kafka.UUID { return kafka.UUID{15: 1} }, Scheduler: idleScheduler{},
 		Files: filecache.New(fs, 64), Pages: index.NewCache(1 << 20)})
@@ -44,44 +50,174 @@ func replicasOf(t *testing.T, image *metadata.Image) *replica.Manager {
 	return replicas
 }
 
-func TestOnlyACommitThatMayBeRepeatedWaits(t *testing.T) {
-	d := metadata.NewDelta(metadata.NewImage())
-	for id, name := range map[int32]string{1: "a", 2: kafka.TransactionsTopic} {
-		topicID := kafka.UUID{byte(id)}
-		must.Succeed(t, d.Replay(metadata.Record{Body: &metadata.TopicRecord{Name: name, TopicID: topicID}}))
-		must.Succeed(t, d.Replay(metadata.Record{Body: &metadata.PartitionRecord{TopicID: topicID, Leader: id,
-			Replicas: []int32{id}, ISR: []int32{id}, Directories: []kafka.UUID{kafka.DirUnassigned}}}))
-	}
-	replicas := replicasOf(t, d.Image())
-	p, commit := replicas.Partitions()[0], coordinator.Marker{Producer: txn.Producer{ID: 7}, Commit: true}
-	markers := &coordinator.LocalMarkers{Replicas: replicas, Clock: time.Now}
-	markers.Write(commit, []kafka.TopicPartition{p.Name()}, func(errs []error) { must.Succeed(t, errs[0]) })
-	batch := record.NewBuilder(record.BuilderOptions{Transactional: true, ProducerID: 7})
-	must.Succeed(t, batch.Append(time.Now().UnixMilli(), nil, nil, nil))
-	verification, err := p.BeginVerification(7, 0, 0, false)
-	must.Succeed(t, err)
-	_, err = p.Append(batch.Bytes(), replica.AppendOptions{Verification: verification})
-	must.Succeed(t, err)
+var (
+	dataPartition = kafka.TopicPartition{Topic: "a"}
+	openProducer  = txn.Producer{ID: 7, Epoch: 5}
+)
 
-	r := NewResolver(Node{Replicas: func() *replica.Manager { return replicas }, Clock: time.Now}, nil, markers)
-	r.running = true // as if it were busy with an earlier check
-	d = metadata.NewDelta(d.Image())
-	must.Succeed(t, d.Replay(metadata.Record{Body: &metadata.PartitionChangeRecord{TopicID: kafka.UUID{2}, Leader: -1}}))
-	r.Follow(d)
-	for _, when := range []string{"before", "during"} {
-		for epoch, want := range map[int32]bool{0: false, 2: true} {
-			if commit.CoordinatorEpoch = epoch; r.DelaysMarker(p.Name(), commit) != want {
-				t.Errorf("%s the check, the commit of coordinator epoch %d waits: %t", when, epoch, !want)
-			}
+// fixture is a newly elected leader of dataPartition, in which openProducer has a transaction, and its coordinator.
+type fixture struct {
+	*Resolver
+	data    *replica.Partition
+	reads   atomic.Int64
+	written []coordinator.Marker
+}
+
+func (f *fixture) Inject(op faultfs.Op, _ string) error {
+	if op == faultfs.ReadAt {
+		f.reads.Add(1)
+	}
+	return nil
+}
+
+func (f *fixture) Write(m coordinator.Marker, _ []kafka.TopicPartition, _ func([]error)) {
+	f.written = append(f.written, m)
+}
+
+// pendingMarkers keeps a coordinator in the Prepare state.
+type pendingMarkers struct{}
+
+func (pendingMarkers) Write(coordinator.Marker, []kafka.TopicPartition, func([]error)) {}
+
+// records returns records of openProducer in the coordinator's log.
+func records(epoch, version int16, states ...txn.State) (all []txn.Value) {
+	for _, state := range states {
+		v := txn.Value{Producer: txn.Producer{ID: openProducer.ID, Epoch: epoch}, State: state, ClientVersion: version,
+			StartMs: time.Now().UnixMilli(), TimeoutMs: 3_600_000}
+		if state == txn.Ongoing || state == txn.PrepareCommit || state == txn.PrepareAbort {
+			v.Partitions = []kafka.TopicPartition{dataPartition}
 		}
-		r.discover()
+		all = append(all, v)
+	}
+	return all
+}
+
+func newFixture(t *testing.T, stored ...[]txn.Value) *fixture {
+	d := metadata.NewDelta(metadata.NewImage())
+	for id, name := range []string{dataPartition.Topic, kafka.TransactionsTopic} {
+		topicID := kafka.UUID{byte(id + 1)}
+		must.Succeed(t, d.Replay(metadata.Record{Body: &metadata.TopicRecord{Name: name, TopicID: topicID}}))
+		must.Succeed(t, d.Replay(metadata.Record{Body: &metadata.PartitionRecord{TopicID: topicID, Leader: 1,
+			Replicas: []int32{1}, ISR: []int32{1}, Directories: []kafka.UUID{kafka.DirUnassigned}}}))
+	}
+	f, image := &fixture{}, d.Image()
+	replicas := replicasOf(t, faultfs.Wrap(vfs.NewMem(), f), image)
+	f.data = must.Value(replicas.Partition(dataPartition.Topic, 0))
+	batch := record.NewBuilder(record.BuilderOptions{Transactional: true, ProducerID: openProducer.ID,
+		ProducerEpoch: openProducer.Epoch})
+	must.Succeed(t, batch.Append(1, nil, nil, nil)) // an event time, long before any commit
+	verification := must.Value(f.data.BeginVerification(openProducer.ID, openProducer.Epoch, 0, false))
+	must.Value(f.data.Append(batch.Bytes(), replica.AppendOptions{Verification: verification}))
+
+	states := must.Value(replicas.Partition(kafka.TransactionsTopic, 0))
+	for _, v := range slices.Concat(stored...) {
+		batch := record.NewBuilder(record.DefaultBuilderOptions())
+		must.Succeed(t, batch.Append(1, txn.EncodeKey("app"), v.AppendTo(nil, 1), nil))
+		must.Value(states.Append(batch.Bytes(), replica.AppendOptions{Origin: commitlog.OriginCoordinator}))
+	}
+	n := Node{Lifetime: t.Context(), Mux: noderpc.NewMux(1), Image: func() *metadata.Image { return image },
+		Replicas: func() *replica.Manager { return replicas }, Crashed: func() bool { return true }, Clock: time.Now,
+		Logger: slog.New(slog.DiscardHandler)}
+	transactions := coordinator.NewTransactions(coordinator.TransactionsOptions{Image: n.Image, Clock: time.Now,
+		Markers: pendingMarkers{}, Timer: replica.RealTimer, ExpireEvery: time.Hour, LoadBytes: 1 << 20})
+	t.Cleanup(transactions.Close)
+	transactions.Leadership(states, 0, true)
+	f.Resolver = NewResolver(n, transactions, f)
+	Serve(f.Resolver, NewEpochs(n), NewSyncer(n))
+	eventually.True(t, "the coordinator", func() bool { return len(must.Value(f.serveStates(t.Context(), nil))) > 0 })
+	f.reads.Store(0)
+	f.running = true // the test runs the checks
+	f.Check(f.data)
+	return f
+}
+
+func (f *fixture) checkOnce() {
+	f.discover()
+	f.resolve(f.unsettled())
+}
+
+func (f *fixture) delaysCommit(epoch int16) bool {
+	return f.DelaysMarker(dataPartition,
+		coordinator.Marker{Producer: txn.Producer{ID: openProducer.ID, Epoch: epoch}, Commit: true, CoordinatorEpoch: 9})
+}
+
+func TestOnlyALaterTransactionWaitsForTheCheck(t *testing.T) {
+	for cause, laterWaits := range map[error]bool{context.DeadlineExceeded: true, noderpc.ErrKafka: false} {
+		f := newFixture(t)
+		askStates.Handle(f.node.Mux, func(context.Context, []int64) ([]coordinatorStates, error) { return nil, cause })
+		for checks, want := range []bool{true, laterWaits} {
+			if f.delays(f.data, openProducer) || f.delaysCommit(5) || f.delaysCommit(6) {
+				t.Errorf("%v: the open transaction waits after %d checks", cause, checks)
+			}
+			if f.delays(f.data, txn.Producer{ID: openProducer.ID, Epoch: 6}) != want || f.delaysCommit(7) != want {
+				t.Errorf("%v: after %d checks, the next transaction waits: %t", cause, checks, !want)
+			}
+			f.checkOnce()
+		}
+		if len(f.written) > 0 {
+			t.Errorf("%v: wrote %+v", cause, f.written)
+		}
 	}
 }
 
-func TestTheNextTransactionV1WaitsForALostMarker(t *testing.T) {
-	r := NewResolver(Node{Lifetime: t.Context(), Mux: noderpc.NewMux(1)}, nil, nil)
-	aborting := &check{evidence: evidence{state: &producerState{State: txn.PrepareAbort}}}
-	if r.resolveFromLogs([]*check{aborting}, coordinatorView{}); r.tracked[txnKey{}].stage != checking {
-		t.Error("the producer may continue in the same epoch")
+func TestALiveTransactionNeedsNoHistory(t *testing.T) {
+	for name, stored := range map[string][]txn.Value{
+		"Kafka has retried the previous commit": records(5, 0, txn.Empty, txn.Ongoing, txn.PrepareCommit,
+			txn.PrepareCommit, txn.CompleteCommit, txn.Ongoing),
+		"v1 is committing": records(5, 0, txn.Empty, txn.Ongoing, txn.PrepareCommit),
+		"v2 is ongoing":    records(5, 2, txn.PrepareCommit, txn.CompleteCommit, txn.Ongoing),
+		"v2 is committing": records(6, 2, txn.PrepareCommit),
+	} {
+		f := newFixture(t, stored)
+		f.checkOnce()
+		// A leader of version 0.5.0 releases the producer after these two responses.
+		producers := []txn.Producer{openProducer}
+		found := must.Value(askHistory.Call(t.Context(), f.node.Mux, 1,
+			historyRequest{Producers: producers, Partitions: []kafka.TopicPartition{dataPartition}}))
+		commits := must.Value(askCommits.Call(t.Context(), f.node.Mux, 1, producers))
+		if len(found) != 1 || found[0].Committed || len(found[0].Outcomes)+len(commits) > 0 {
+			t.Errorf("%s: responded with %+v and %+v", name, found, commits)
+		}
+		if len(f.written) > 0 || f.reads.Load() > 0 || len(f.unsettled()) > 0 {
+			t.Errorf("%s: %d reads, markers %+v, stages %v", name, f.reads.Load(), f.written, f.tracked)
+		}
+	}
+}
+
+func TestAHangingTransactionGetsTheOutcomeInTheCoordinatorsLog(t *testing.T) {
+	later := slices.Repeat(records(7, 2, txn.CompleteCommit), 4*firstWindow)
+	replaced := []txn.Value{{Producer: txn.Producer{ID: 8, Epoch: 1}}}
+	for _, end := range []txn.State{txn.PrepareCommit, txn.PrepareAbort} {
+		for _, last := range [][]txn.Value{nil, replaced} {
+			f := newFixture(t, records(5, 2, txn.CompleteCommit, txn.Ongoing), records(6, 2, end), later, last)
+			f.checkOnce()
+			if len(f.written) != 1 || f.written[0].Commit != (end == txn.PrepareCommit) || f.reads.Load() == 0 {
+				t.Errorf("%v: wrote %+v after %d reads", end, f.written, f.reads.Load())
+			}
+		}
+	}
+}
+
+func TestAFailedSearchEndsNoTransaction(t *testing.T) {
+	f := newFixture(t)
+	askHistory.Handle(f.node.Mux, func(context.Context, historyRequest) ([]history, error) {
+		return nil, context.DeadlineExceeded
+	})
+	if f.checkOnce(); len(f.written) > 0 || len(f.unsettled()) != 1 {
+		t.Errorf("markers %+v, stages %v", f.written, f.tracked)
+	}
+}
+
+func TestHistoryFromAnOlderCoordinator(t *testing.T) {
+	f := newFixture(t)
+	askHistory.Handle(f.node.Mux, func(_ context.Context, q historyRequest) (all []history, err error) {
+		if len(q.Partitions) != len(q.Producers) || slices.Contains(q.Partitions, dataPartition) {
+			t.Errorf("version 0.5.0 would return nothing, or every outcome, for %+v", q)
+		}
+		err = json.Unmarshal([]byte(`[{"Committed":true,"Outcomes":null}]`), &all)
+		return all, err
+	})
+	if f.checkOnce(); len(f.written) != 1 || !f.written[0].Commit {
+		t.Errorf("wrote %+v", f.written)
 	}
 }

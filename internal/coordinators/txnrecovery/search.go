@@ -2,7 +2,6 @@ package txnrecovery
 
 import (
 	"context"
-	"math"
 	"slices"
 
 	"tidemark/internal/cluster/replica"
@@ -12,152 +11,77 @@ import (
 )
 
 const (
-	searchBytes = 64 << 20 // limits the search of a partition with records
 	readBytes   = 256 << 10
 	firstWindow = 256 // offsets
 )
 
-// search reads a log backward, in growing windows, and collects the items of some producers. It stops at the first gap
-// or error, so the items are always consecutive.
-type search[T any] struct {
+// commitSearch looks for commits of transactions v2 in a partition of __transaction_state.
+type commitSearch struct {
 	partition *replica.Partition
-	// epochs has the earliest epoch of interest for each producer id.
-	epochs map[int64]int16
-	parse  func(h record.Header, batch []byte, add func(txn.Producer, T)) error
-
-	items map[int64][]T
-	// covered has the producer ids whose items include the beginning of their epoch.
-	covered   map[int64]bool
-	bytesLeft int
-	err       error // why a read has failed
+	pending   map[int64][]int16 // by producer id, the epochs whose records the search has not reached yet
+	committed map[txn.Producer]bool
 }
 
-func earliestEpochs(producers []txn.Producer) map[int64]int16 {
-	epochs := map[int64]int16{}
-	for _, p := range producers {
-		if epoch, seen := epochs[p.ID]; !seen || p.Epoch < epoch {
-			epochs[p.ID] = p.Epoch
-		}
+// run reads backward in growing windows, because a lost marker is usually recent. It begins at the high watermark,
+// above which no outcome is final.
+func (s *commitSearch) run(ctx context.Context) error {
+	log, err := s.partition.Log()
+	if err != nil {
+		return err
 	}
-	return epochs
-}
-
-func (s *search[T]) run(ctx context.Context, start, end int64) {
-	s.items, s.covered = map[int64][]T{}, map[int64]bool{}
-	for size := int64(firstWindow); end > start && len(s.covered) < len(s.epochs); size += size / 2 {
-		var ok bool
-		if end, ok = s.readWindow(ctx, max(start, end-size), end); !ok {
-			return
-		}
-	}
-	if end == 0 {
-		for id := range s.epochs {
-			s.covered[id] = true
-		}
-	}
-}
-
-// readWindow returns the base offset of the window's first batch, and whether the search can continue before it.
-func (s *search[T]) readWindow(ctx context.Context, from, to int64) (first int64, ok bool) {
-	items, covered := map[int64][]T{}, map[int64]bool{}
-	add := func(p txn.Producer, item T) {
-		if epoch, wanted := s.epochs[p.ID]; wanted {
-			items[p.ID], covered[p.ID] = append(items[p.ID], item), covered[p.ID] || p.Epoch < epoch
-		}
-	}
-	first, ok = from, true
-	for next := from; next < to; {
-		before := next
-		for b, err := range batchlog.Split(s.read(ctx, next)) {
-			if err != nil || b.BaseOffset >= to {
-				break
+	start, end := log.StartOffset(), s.partition.HighWatermark()
+	for size := int64(firstWindow); end > start && len(s.pending) > 0; end, size = end-size, size+size/2 {
+		reached := map[txn.Producer]bool{}
+		err := s.readStates(ctx, max(start, end-size), end, func(v txn.Value) {
+			for _, epoch := range s.pending[v.ID] {
+				p := txn.Producer{ID: v.ID, Epoch: epoch}
+				s.committed[p] = s.committed[p] || stateOf(v).commits(epoch)
+				reached[p] = reached[p] || s.committed[p] || v.Epoch <= epoch
 			}
-			compacted := int64(b.Count) != b.NextOffset()-b.BaseOffset
-			if compacted || b.BaseOffset > next {
-				clear(items)
-				clear(covered)
-				ok = false
-			}
-			if !compacted && s.parse(b.Header, b.Bytes, add) != nil {
-				return 0, false
-			}
-			first, next = min(first, b.BaseOffset), b.NextOffset()
+		})
+		if err != nil {
+			return err
 		}
-		if next <= before {
-			return 0, false
+		for id, epochs := range s.pending {
+			s.pending[id] = slices.DeleteFunc(epochs, func(e int16) bool { return reached[txn.Producer{ID: id, Epoch: e}] })
+			if len(s.pending[id]) == 0 {
+				delete(s.pending, id)
+			}
 		}
 	}
-	for id, found := range items {
-		if s.items[id] = slices.Concat(found, s.items[id]); covered[id] {
-			s.covered[id] = true
-		}
-	}
-	return first, ok
-}
-
-// read returns nil if the search has reached a limit, or the log is unreadable.
-func (s *search[T]) read(ctx context.Context, offset int64) []byte {
-	if s.err = ctx.Err(); s.err != nil || s.bytesLeft <= 0 {
-		return nil
-	}
-	slice, err := s.partition.ReadToEnd(offset, readBytes)
-	if s.err = err; err != nil {
-		return nil
-	}
-	defer slice.Release()
-	data, err := slice.AppendTo(nil)
-	if s.err = err; err != nil {
-		return nil
-	}
-	s.bytesLeft -= len(data)
-	return data
-}
-
-// searchBatches finds the transactional batches and markers of producers.
-func searchBatches(ctx context.Context, p *replica.Partition, producers []txn.Producer) *search[producerBatch] {
-	s := &search[producerBatch]{partition: p, epochs: earliestEpochs(producers), parse: parseBatch,
-		bytesLeft: searchBytes}
-	if log, err := p.Log(); err == nil {
-		s.run(ctx, log.LocalStartOffset(), log.EndOffset())
-	}
-	return s
-}
-
-func parseBatch(h record.Header, batch []byte, add func(txn.Producer, producerBatch)) error {
-	if !h.IsTransactional() {
-		return nil
-	}
-	b := producerBatch{epoch: h.ProducerEpoch, sequence: h.BaseSequence, leaderEpoch: h.LeaderEpoch, marker: h.IsControl()}
-	if b.marker {
-		for r, err := range batchlog.Records(batch, record.IterOptions{}) {
-			if err != nil {
-				return err
-			}
-			_, message, err := record.ParseControl(r.Key, r.Value)
-			if err != nil {
-				return err
-			}
-			end, _ := message.(record.EndTxn)
-			b.commit = end.Commit
-		}
-	}
-	add(txn.Producer{ID: h.ProducerID, Epoch: h.ProducerEpoch}, b)
 	return nil
 }
 
-// searchStates finds the records of producers in a partition of __transaction_state. It ends at the high watermark,
-// because an outcome above it is not final. Compaction limits how much it reads.
-func searchStates(ctx context.Context, p *replica.Partition, producers []txn.Producer) (map[int64][]txn.Value, error) {
-	log, err := p.Log()
-	if err != nil {
-		return nil, err
+func (s *commitSearch) readStates(ctx context.Context, from, to int64, visit func(txn.Value)) error {
+	for previous := int64(-1); previous < from && from < to && ctx.Err() == nil; {
+		previous = from
+		slice, err := s.partition.ReadToEnd(from, readBytes)
+		if err != nil {
+			return err
+		}
+		data, err := slice.AppendTo(nil)
+		slice.Release()
+		if err != nil {
+			return err
+		}
+		for b, err := range batchlog.Split(data) {
+			if err != nil { // a read can end inside a batch
+				break
+			}
+			if b.BaseOffset >= to {
+				return nil
+			}
+			if err := parseStates(b.Bytes, visit); err != nil {
+				return err
+			}
+			from = b.NextOffset()
+		}
 	}
-	s := &search[txn.Value]{partition: p, epochs: earliestEpochs(producers), parse: parseStates, bytesLeft: math.MaxInt}
-	s.run(ctx, log.StartOffset(), p.HighWatermark())
-	return s.items, s.err
+	return ctx.Err()
 }
 
-func parseStates(_ record.Header, batch []byte, add func(txn.Producer, txn.Value)) error {
+// parseStates skips tombstones, and the records that a coordinator cannot decode either.
+func parseStates(batch []byte, visit func(txn.Value)) error {
 	for r, err := range batchlog.Records(batch, record.IterOptions{}) {
 		if err != nil {
 			return err
@@ -165,12 +89,8 @@ func parseStates(_ record.Header, batch []byte, add func(txn.Producer, txn.Value
 		if _, err := txn.DecodeKey(r.Key); err != nil || r.Value == nil {
 			continue
 		}
-		v, err := txn.DecodeValue(r.Value)
-		if err != nil {
-			return err
-		}
-		if v.State != txn.Ongoing { // these records are the most frequent, and show no outcome
-			add(v.Producer, v)
+		if v, err := txn.DecodeValue(r.Value); err == nil {
+			visit(v)
 		}
 	}
 	return nil
