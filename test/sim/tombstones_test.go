@@ -29,9 +29,11 @@ type absence struct {
 	follower               *cluster.Node
 }
 
-// withAbsence stops broker 2 and runs a scenario that brings it back. It then checks what each replica serves, and
-// whether broker 2 has resynced its log.
-func withAbsence(policy string, resyncs bool, scenario func(absence)) scenarioFunc {
+const missedExpiry = "may have missed an expired tombstone"
+
+// withAbsence stops broker 2 and runs a scenario that brings it back. If the broker must warn, the test follows the
+// warning's advice. It then checks what each replica serves.
+func withAbsence(policy string, warns bool, scenario func(absence)) scenarioFunc {
 	return func(t *testing.T, c *cluster.Cluster) {
 		c.CreateTopic(t, "t", eagerCompaction(policy), []int32{1, 2, 3})
 		a := absence{c, t, c.Client(t), c.Client(t, kgo.TransactionalID("a")), c.Client(t, kgo.TransactionalID("c")),
@@ -49,6 +51,12 @@ func withAbsence(policy string, resyncs bool, scenario func(absence)) scenarioFu
 		put(t, a.aborts, "committed", "yes")
 		must.Succeed(t, a.aborts.EndTransaction(t.Context(), kgo.TryCommit))
 		scenario(a)
+		if warns {
+			c.WaitInSync(t, "t")
+			a.follower.Stop(t)
+			must.Succeed(t, a.follower.FS.RemoveAll(a.follower.Dir()+"/t-0"))
+			a.follower.Start(t)
+		}
 		want := map[string]string{"replaced": "2", "committed": "yes", "filler": "x"}
 		if offsetOf(t, c, replica.Earliest) == 0 {
 			want["kept"] = "unique"
@@ -59,8 +67,8 @@ func withAbsence(policy string, resyncs bool, scenario func(absence)) scenarioFu
 			if got := n.Table(t, "t"); !maps.Equal(got, want) {
 				t.Errorf("%v serves %v, want %v", n, got, want)
 			}
-			if got := strings.Contains(n.History(), "resyncing its log"); got != (resyncs && n == a.follower) {
-				t.Errorf("%v has resynced a log: %v", n, got)
+			if got := strings.Contains(n.History(), missedExpiry); got != (warns && n == a.follower) {
+				t.Errorf("%v has warned: %v", n, got)
 			}
 		}
 	}
@@ -106,13 +114,20 @@ func (a absence) assignAgain() {
 	a.MoveReplicas(a.t, "t", []int32{1, 3})
 	a.fill(40)
 	a.wantTombstone(false, a.Broker(1), a.Broker(3))
-	admin := kadm.NewClient(a.plain)
-	cluster.Retry(a.t, "the reassignment", func(ctx context.Context) error {
-		_, err := admin.AlterPartitionAssignments(ctx, kadm.AlterPartitionAssignmentsReq{"t": {0: {1, 2, 3}}})
+	for _, segment := range a.follower.SegmentFiles("t", 0) { // a pause of a few minutes is normal in a reassignment
+		must.Succeed(a.t, a.follower.FS.Chtimes(segment, time.Now().Add(-time.Hour)))
+	}
+	assignToAll(a.t, a.Cluster)
+	a.follower.Start(a.t)
+}
+
+// assignToAll begins a reassignment of topic "t" to the brokers 1 to 3.
+func assignToAll(t *testing.T, c *cluster.Cluster) {
+	cluster.Retry(t, "the reassignment", func(ctx context.Context) error {
+		_, err := c.Request(ctx, cluster.ReassignmentRequest("t", 0, []int32{1, 2, 3}, true))
 		return err
 	})
-	a.WaitFor(a.t, "t", "three replicas", func(p cluster.Partition) bool { return len(p.Replicas) == 3 })
-	a.follower.Start(a.t)
+	c.WaitFor(t, "t", "three replicas", func(p cluster.Partition) bool { return len(p.Replicas) == 3 })
 }
 
 func (a absence) restoreBackup(restartOthers bool) {
@@ -174,7 +189,7 @@ func eagerCompaction(policy string) map[string]string {
 		"delete.retention.ms": "20000"}
 }
 
-func TestNoReplicaMissesATombstoneOrMarker(t *testing.T) {
+func TestNoReplicaSilentlyMissesATombstoneOrMarker(t *testing.T) {
 	const followerEnd = 4
 	o := cluster.Options{Brokers: cluster.AllGo, Settings: map[string]string{"log.cleaner.backoff.ms": "500",
 		"offsets.topic.num.partitions": "1",
@@ -211,5 +226,48 @@ func TestNoReplicaMissesATombstoneOrMarker(t *testing.T) {
 			a.fill(30)
 			a.follower.Start(a.t)
 		}),
+	})
+}
+
+// fillCompacted writes old records to topic "t", and waits until compaction has left a gap in every batch and has
+// removed the tombstones.
+func fillCompacted(t *testing.T, c *cluster.Cluster) {
+	client, old := c.Client(t, kgo.ProducerBatchCompression(kgo.NoCompression())), time.Now().Add(-72*time.Hour)
+	for i := range 60 {
+		at := old.Add(time.Duration(i) * time.Second)
+		must.Succeed(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Key: []byte("deleted"), Timestamp: at},
+			&kgo.Record{Topic: "t", Key: fmt.Append(nil, i), Value: make([]byte, 4000), Timestamp: at}).FirstErr())
+	}
+	for range 25 {
+		put(t, client, "filler", "x")
+	}
+}
+
+func TestCopyOfACompactedLogContinuesAcrossElections(t *testing.T) {
+	o := cluster.Options{Brokers: cluster.AllGo,
+		Settings: map[string]string{"log.cleaner.backoff.ms": "500", "replica.fetch.max.bytes": "5000"}}
+	runAndVerify(t, o, func(t *testing.T, c *cluster.Cluster) {
+		configs, added := eagerCompaction("compact"), c.Broker(3)
+		configs["follower.replication.throttled.replicas"] = "0:3"
+		c.CreateTopic(t, "t", configs, []int32{1, 2})
+		fillCompacted(t, c)
+		c.MustTidemark(t, "kafka-configs", "--bootstrap-server", added.Addr, "--alter", "--broker", "3",
+			"--add-config", "follower.replication.throttled.rate=2000")
+		assignToAll(t, c)
+		time.Sleep(time.Second)
+		for _, id := range []int32{1, 2, 3, 1} {
+			c.Broker(id).Stop(t)
+			before := len(must.Value(added.StoredLog("t", 0)).Records)
+			c.Broker(id).Start(t)
+			time.Sleep(15 * time.Second)
+			if after := len(must.Value(added.StoredLog("t", 0)).Records); after <= before || len(c.Reassigning(t)) == 0 {
+				t.Fatalf("restart of broker %d: the copy went from %d to %d records, want steady progress", id, before, after)
+			}
+		}
+		c.WaitInSync(t, "t")
+		c.MakeLeader(t, "t", added)
+		if keys := len(added.Table(t, "t")); keys != 61 || strings.Contains(added.History(), missedExpiry) {
+			t.Errorf("the new replica has %d keys, want 61 and no warning", keys)
+		}
 	})
 }

@@ -159,19 +159,16 @@ var changesDuringRead = map[string]func(*node){
 		n.w.publish()
 		n.truncateAndRefill()
 	},
-	"new log": func(n *node) { // like a move, a resync closes the log and renames its directory
-		w := n.w
-		resync, err := n.opts.Dirs.BeginResync(n.p.Name(), n.p.TopicID, 0)
-		w.must(err)
-		batches := w.nodes[1].batches(0)
-		for _, offset := range slices.Sorted(maps.Keys(batches)) {
-			w.must(resync.Log().Replicate([]byte(batches[offset]), w.partition.LeaderEpoch, 0))
-		}
-		w.must(resync.Install(func(replace func() (*commitlog.Log, error)) error {
-			return n.WithPartitionPaused(n.p, func() error {
-				_, err := replace()
-				return err
-			})
+	"new log": func(n *node) { // like a move, this closes the log and renames its directory
+		w, batches := n.w, n.w.nodes[1].batches(0)
+		w.must(n.WithPartitionPaused(n.p, func() error {
+			w.must(n.opts.Dirs.Delete(n.p.Name()))
+			log, err := n.opts.Dirs.Create(n.p.Name(), n.p.TopicID, w.config.Log)
+			w.must(err)
+			for _, offset := range slices.Sorted(maps.Keys(batches)) {
+				w.must(log.Replicate([]byte(batches[offset]), w.partition.LeaderEpoch, 0))
+			}
+			return nil
 		}))
 	},
 	"deletion": func(n *node) {

@@ -40,7 +40,6 @@ type fetcher struct {
 	conn           Conn
 	session        fetchSession
 	backoff        backoff         // delays reconnecting
-	fetchedAt      time.Time       // when the last fetch was sent; after a pause, its response is that old
 	pendingAppends []pendingAppend // appends from the current response that may need an fsync
 	heldBytes      int             // total size of fetchState.held over all partitions
 }
@@ -62,9 +61,7 @@ type fetchState struct {
 	refuses bool      // the last response asked for a truncation of committed records; see truncation.refused
 	stopped bool      // fetching is suspended until the next leader epoch
 	joinBy  time.Time // how long a replica that has caught up may take to join the ISR; see needsCatchUp
-
-	resync  *resync // nil unless the follower fetches the whole log again
-	catchUp catchUp // decides whether it must
+	absence absence
 }
 
 // backoff holds the current retry delay and the time at which it ends. The zero value has no delay.
@@ -82,7 +79,6 @@ func (r *replication) delay(b *backoff) (lasting bool) {
 }
 
 func (f *fetcher) run() {
-	defer f.endResyncs()
 	defer f.disconnect()
 	for f.ctx.Err() == nil {
 		x, wait := f.plan()
@@ -131,7 +127,6 @@ func (f *fetcher) plan() (*fetcherRequest, time.Duration) {
 	case len(a.askingEpochs) > 0:
 		return &fetcherRequest{f.epochsRequest(a.askingEpochs), a.askingEpochs}, 0
 	case len(a.fetching) > 0 || len(f.session.known) > 0:
-		f.fetchedAt = now
 		return &fetcherRequest{f.fetchRequest(a.fetching, brokerEpoch, a.wait), a.fetching}, 0
 	}
 	return nil, a.wait
@@ -146,7 +141,6 @@ func (f *fetcher) beginRound(now time.Time) []*SessionEntry {
 	f.mu.Unlock()
 	for _, state := range removed {
 		f.release(state)
-		state.endResync()
 		state.endTierStart()
 		f.session.forget(state)
 	}
@@ -183,7 +177,6 @@ func (f *fetcher) visit(a *roundPlan, state *fetchState) {
 	}
 	token, follows := state.partition.idleToken(), false
 	state.at, follows = state.partition.fetchPosition(state.leaderEpoch)
-	state.positionResync()
 	// The fetch offset acknowledges all records below it, including those that this broker appended as the leader.
 	follows = follows && state.partition.flushIfDue() == nil
 	unsavedStart := state.at.durableStart < state.at.start

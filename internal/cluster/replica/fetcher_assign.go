@@ -60,8 +60,8 @@ func (state *fetchState) needsCatchUp(now time.Time) bool {
 }
 
 // handOver moves partitions from a regular fetcher to its catch-up fetcher, or back. It runs between two requests, so a
-// partition is never fetched twice at once, and keeps its state, such as an unfinished resync. The partitions must have
-// no held data and no download, because those belong to f.
+// partition is never fetched twice at once, and keeps its state. The partitions must have no held data and no
+// download, because those belong to f.
 func (f *fetcher) handOver(states []*fetchState) {
 	if len(states) == 0 {
 		return

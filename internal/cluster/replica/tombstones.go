@@ -4,19 +4,18 @@ import (
 	"math"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/storage/commitlog"
 )
 
 // A follower that fetches across an expired tombstone or marker keeps a deleted value, or gives a transaction the wrong
-// outcome. Nothing expires while a replica is out of sync, but that does not protect a follower of Kafka, a replica
-// that was unassigned or restored from a backup, or a new replica whose leader changes. So the follower also checks
-// every gap in the offsets that it fetches, and resyncs its log instead of crossing a doubtful one.
+// outcome. Nothing expires while a replica is out of sync, but that does not protect a follower of Kafka, or a replica
+// that was unassigned or restored from a backup. Such a follower continues as in Kafka, and logs a warning.
 
-// unreportedExpiry stands for the bounds of a leader that reports none.
-var unreportedExpiry = commitlog.ExpiryBounds{Unknown: math.MaxInt64}
-
-// minCopyPause is how long a copy may pause even if delete.retention.ms is shorter. A throttled copy could otherwise
-// start over forever.
+// minCopyPause is how long a throttle or an election may pause a copy without a warning, even if delete.retention.ms is
+// shorter.
 const minCopyPause = 10 * time.Minute
 
 // expiryBounds returns the bounds to send with records, or nil if the log is not compacted.
@@ -27,38 +26,61 @@ func (p *Partition) expiryBounds(log *commitlog.Log) *commitlog.ExpiryBounds {
 	return nil
 }
 
-// catchUp describes how a follower has fetched a compacted log in the current leader epoch.
-type catchUp struct {
-	// copying means that the log was empty in this epoch, and has not reached the high watermark since. It has no record
-	// whose tombstone or marker had expired by then, because the leader removed such records first.
-	copying     bool
-	startBounds commitlog.ExpiryBounds // the leader's bounds when the copy began
-	currentAt   time.Time              // when the follower was last copying, or at the high watermark
-}
+// absence says whether a follower is catching up after more than delete.retention.ms.
+type absence uint8
 
-// fetchedGap describes a response in which offsets are missing.
-type fetchedGap struct {
-	from        int64 // no earlier offset is missing
-	leader      commitlog.ExpiryBounds
-	now         time.Time
-	age         time.Duration // of the follower's last record
-	retentionMs int64         // delete.retention.ms
-}
+const (
+	noAbsence absence = iota
+	longAbsence
+	reportedAbsence // the warning has been logged
+)
 
-// mayMissExpiry reports whether a gap may have held a tombstone or marker that the follower needs.
-func (c catchUp) mayMissExpiry(g fetchedGap) bool {
-	safeMs := g.retentionMs - g.retentionMs/10 // allows for clocks that differ
-	absentMs := g.now.Sub(c.currentAt).Milliseconds()
-	switch {
-	case g.from >= max(g.leader.Expired, g.leader.Unknown):
-		return false
-	case c.copying && g.leader == unreportedExpiry:
-		return absentMs >= max(safeMs, minCopyPause.Milliseconds())
-	case c.copying:
-		return g.leader != c.startBounds
-	case g.from < g.leader.Expired:
-		return true
+// checkExpiry warns if a response skips offsets that may have held a tombstone or marker that the follower needs. The
+// replica inherits the leader's bounds for those offsets.
+func (f *fetcher) checkExpiry(state *fetchState, d fetchedData, tags *kmsg.Tags) {
+	p := state.partition
+	if state.at.end >= d.highWatermark {
+		state.absence = noAbsence
+		return
 	}
-	// The missing records are younger than the follower's, and nothing expires before delete.retention.ms.
-	return min(absentMs, g.age.Milliseconds()) >= safeMs
+	log, err := p.Log()
+	if err != nil || state.at.tiered {
+		return
+	}
+	var leader commitlog.ExpiryBounds
+	if reported := protocol.Expiry(tags); reported != nil {
+		leader = commitlog.ExpiryBounds(*reported)
+	} else if log.Config().CleanupPolicy.Compact() {
+		leader.Unknown = math.MaxInt64
+	}
+	safeFrom := max(leader.Expired, leader.Unknown)
+	if state.at.end >= safeFrom || len(d.batches) == 0 {
+		return
+	}
+	if state.absence == noAbsence && !log.IsEmptyFrom(d.logStart) && f.wasAbsent(state, log) {
+		state.absence = longAbsence
+	}
+	from, to := commitlog.MissingOffsets(d.batches, state.at.end)
+	if from >= min(to, safeFrom) {
+		return
+	}
+	p.expiry.Raise(commitlog.ExpiryBounds{Expired: min(leader.Expired, to), Unknown: min(leader.Unknown, to)})
+	if state.absence == longAbsence {
+		state.absence = reportedAbsence
+		f.cluster.logger.Warn("this replica may have missed an expired tombstone or transaction marker; to copy it "+
+			"again, stop this broker and remove the partition's directory while the other replicas are in sync",
+			"partition", p.Name().String(), "leader", f.leader, "offset", from)
+	}
+}
+
+// wasAbsent reports whether the follower's log has not been written for delete.retention.ms.
+func (f *fetcher) wasAbsent(state *fetchState, log *commitlog.Log) bool {
+	written, produced, known := log.LastAppend()
+	_, now, _ := log.ClockRange(f.cluster.manager.opts.Clock())
+	retentionMs := log.Config().DeleteRetentionMs
+	// Restoring a backup can renew the modification times, so the timestamps also count until the first append. They do
+	// not during a reassignment, because an unfinished copy ends with old records too.
+	mayBeRestored := state.at.end <= state.at.acknowledgedEnd && state.partition.State().Adding == 0
+	return known && (now.Sub(written).Milliseconds() >= max(retentionMs, minCopyPause.Milliseconds()) ||
+		mayBeRestored && now.Sub(produced).Milliseconds() >= retentionMs)
 }

@@ -22,7 +22,7 @@ func (p *Partition) readUnlocked(prepare func() (*commitlog.Log, error), read fu
 
 // logVersion identifies the state that the bounds of a read belong to.
 type logVersion struct {
-	log         *commitlog.Log // changes with a move or a resync
+	log         *commitlog.Log // changes with a move
 	leaderEpoch int32
 	generation  uint64 // a follower truncates its log, and may lower its high watermark, within a leader epoch
 }

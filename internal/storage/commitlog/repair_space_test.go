@@ -42,13 +42,13 @@ func (r *replicaLog) tryRepair(removed ...int64) error {
 func TestCopyWaitsForTheSpaceThatTheLastOneNeeded(t *testing.T) {
 	r := stoppedReplica(t).opened()
 	r.limitSpace(50)
-	first := r.log.Space().CheckForCopy(100, 900)
+	_, first := r.log.Space().ReserveForCopy(100, 900)
 	r.limitSpace(950)
-	if again := r.log.Space().CheckForCopy(1, 0); !errors.Is(first, ErrDiskFull) || !errors.Is(again, ErrDiskFull) {
+	if _, again := r.log.Space().ReserveForCopy(1, 0); !errors.Is(first, ErrDiskFull) || !errors.Is(again, ErrDiskFull) {
 		t.Fatalf("got %v, and then %v", first, again)
 	}
 	r.limitSpace(1000)
-	must.Succeed(t, r.log.Space().CheckForCopy(1, 0))
+	must.Value(r.log.Space().ReserveForCopy(1, 0)).Release()
 }
 
 func TestRepairsWaitForSpace(t *testing.T) {

@@ -67,22 +67,17 @@ func (l *Log) IsEmptyFrom(start int64) bool {
 	return max(start, l.StartOffset()) >= l.EndOffset() && l.LastStableOffset(math.MaxInt64) == math.MaxInt64
 }
 
-// LastProduced estimates when the last record was produced, and returns the zero time if it cannot. It takes the
-// earlier of two times, because a timestamp can be in the future, and a file can be a recent copy of old records.
-func (l *Log) LastProduced() time.Time {
+// LastAppend returns the modification time and the largest timestamp of the segment with the last record.
+func (l *Log) LastAppend() (written, produced time.Time, known bool) {
 	v := l.view.Load()
 	s := v.segments[max(v.floor(v.end-1), 0)]
 	if !l.acquire(v, s) {
-		return time.Time{}
+		return written, produced, false
 	}
 	defer s.Release()
 	largest, err := s.LargestTimestamp()
-	if err != nil {
-		return time.Time{}
+	if err == nil {
+		written, err = s.LastModified()
 	}
-	modified, err := s.LastModified()
-	if err != nil {
-		return time.Time{}
-	}
-	return time.UnixMilli(min(largest, modified.UnixMilli()))
+	return written, time.UnixMilli(largest), err == nil
 }

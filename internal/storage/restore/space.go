@@ -64,15 +64,6 @@ func (s *Space) ReserveForCopy(bytes, written int64) (*Reservation, error) {
 	return s.reserve(bytes, written)
 }
 
-// CheckForCopy is like ReserveForCopy, but keeps no reservation.
-func (s *Space) CheckForCopy(bytes, written int64) error {
-	r, err := s.ReserveForCopy(bytes, written)
-	if err == nil {
-		r.Release()
-	}
-	return err
-}
-
 func (s *Space) reserve(bytes, written int64) (*Reservation, error) {
 	r := &Reservation{space: s, total: written + bytes, left: bytes}
 	if err := r.check(s.Reserved.Add(bytes)); err != nil {
