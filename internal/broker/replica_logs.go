@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"errors"
 
 	"tidemark/internal/cluster/metadata/active"
 	"tidemark/internal/cluster/noderpc"
@@ -24,13 +23,5 @@ func (cb *clusterBroker) describeLogs(ctx context.Context, r active.LogsRequest)
 // requestLogs implements active.DescribeLogsFunc.
 func (c *clusterController) requestLogs(ctx context.Context, broker int32, r active.LogsRequest,
 ) (active.LogsResponse, error) {
-	response, err := replicaLogs.Call(ctx, c.base.mux, broker, r)
-	switch {
-	case broker == c.base.mux.Self(): // the handler is missing only during startup
-	case errors.Is(err, noderpc.ErrUnknown):
-		err = errors.Join(err, errors.ErrUnsupported)
-	case noderpc.MayBeOlderRelease(err):
-		err = errors.Join(err, active.ErrMaybeUnsupported)
-	}
-	return response, err
+	return replicaLogs.Call(ctx, c.base.mux, broker, r)
 }

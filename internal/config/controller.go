@@ -66,7 +66,13 @@ func setDefault(props map[string]string, key, value string) {
 	}
 }
 
-const uncleanRecoveryKey = "tidemark.unclean.recovery.enable"
+const (
+	uncleanRecoveryKey = "tidemark.unclean.recovery.enable"
+	recoveryTimeoutKey = "tidemark.unclean.recovery.timeout.ms"
+)
 
 // UncleanRecovery reports whether a controller compares the logs of crashed replicas before it elects one.
 func (n *Node) UncleanRecovery() bool { return n.bool(uncleanRecoveryKey) }
+
+// UncleanRecoveryTimeoutMs returns how long that election waits for missing replicas.
+func (n *Node) UncleanRecoveryTimeoutMs() int64 { return n.long(recoveryTimeoutKey) }

@@ -90,6 +90,8 @@ var ownKeys = []Definition{
 	key(uncleanRecoveryKey, Boolean, "true", nil, Medium,
 		"Whether a controller compares the logs after all in-sync replicas have crashed; false selects Kafka's rule, "+
 			"which elects the last leader when it returns, even if it has lost records."),
+	key(recoveryTimeoutKey, Long, "5000", atLeast(0), Medium,
+		"Time in ms that a controller waits for missing replicas before it elects the best log that has reported."),
 	key(withoutGuardsKey, List, "", anyList, Medium,
 		"Keys with unsupported security settings, such as a Java class of your own. The broker starts without such a "+
 			"protection only if its key is listed here."),

@@ -58,7 +58,6 @@ var neverAnswered = map[string]string{
 	"commitlog.ErrOffsetsOutOfOrder":     "follower only",
 	"commitlog.ErrUnexpectedOffset":      "follower only",
 	"restore.DivergedError":              "follower only",
-	"active.ErrMaybeUnsupported":         "unclean recovery only",
 	"commitlog.AppendError":              "wraps its reason",
 	"logdir.ErrUnknownPartition":         "a broken invariant",
 	"logdir.NameError":                   "start only",

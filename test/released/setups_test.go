@@ -2,7 +2,6 @@ package released
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -16,7 +15,6 @@ import (
 	server "tidemark/internal/broker"
 	"tidemark/internal/storage/layout"
 	"tidemark/test/harness/cluster"
-	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/node"
 	"tidemark/test/harness/proc"
@@ -117,21 +115,11 @@ func TestRootUsesReservedBlocks(t *testing.T) {
 func TestTwoOfThreeKilledNodesAcceptWrites(t *testing.T) {
 	t.Parallel()
 	const topic = "survivor"
-	// If the file system cannot show that its page cache has survived, a config selects the old election rule.
-	_, provable := vfs.Identify(vfs.OS(), t.TempDir())
 	c := cluster.Start(t, cluster.Options{Combined: cluster.AllGo, Settings: map[string]string{
-		"tidemark.unclean.recovery.enable": fmt.Sprint(provable), "broker.session.timeout.ms": "9000",
-		"replica.lag.time.max.ms": "10000"}})
+		"broker.session.timeout.ms": "9000", "replica.lag.time.max.ms": "10000"}})
 	c.AwaitVoters(t)
 	c.CreateTopic(t, topic, nil, []int32{1, 2, 3}, []int32{2, 3, 1})
 	c.FillTopic(t, topic, 10, 10)
-	for _, n := range c.Brokers {
-		eventually.True(t, "the node to list its in-sync replicas", func() bool {
-			var synced struct{ Logs []any }
-			text, _ := os.ReadFile(filepath.Join(n.Dir(), layout.SyncedReplicasFile))
-			return !provable || json.Unmarshal(text, &synced) == nil && len(synced.Logs) == 2
-		})
-	}
 	for _, n := range c.Brokers {
 		n.Kill(t)
 	}

@@ -131,6 +131,8 @@ func randomOptions(rng *rand.Rand, plan seedPlan) cluster.Options {
 	}
 	if oneIn(4) {
 		o.Settings["log.flush.interval.messages"] = "1"
+	} else if plan.overlapping { // without fsync, the only good copy survives only if the election waits for it
+		o.Settings[recoveryTimeout] = "3600000"
 	}
 	if oneIn(4) {
 		cluster.ScrubOften(&o)

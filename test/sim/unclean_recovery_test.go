@@ -13,13 +13,16 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/storage/layout"
 	"tidemark/test/harness/cluster"
 	"tidemark/test/harness/cluster/scenario"
 	"tidemark/test/harness/must"
 )
 
-const outageTopic = "orders"
+const (
+	outageTopic     = "orders"
+	recoveryTimeout = "tidemark.unclean.recovery.timeout.ms"
+	electionBound   = 7 * time.Second // the default timeout, and two rounds of requests
+)
 
 // outage is a cluster whose brokers 1 to 3 replicate one partition, and then fail together.
 type outage struct {
@@ -123,7 +126,7 @@ func TestUncleanRecoveryElectsTheLongestLog(t *testing.T) {
 	t.Parallel()
 	for name, release := range map[string]string{"with ELR": "", "without ELR": "3.9-IV0"} {
 		options, all := outageOptions(), scenarios{}
-		options.Release = release
+		options.Release, options.Settings[recoveryTimeout] = release, "60000"
 		for _, last := range []int32{1, 3} {
 			all[fmt.Sprintf("broker %d returns last", last)] = func(t *testing.T, c *cluster.Cluster) {
 				o := newOutage(t, c)
@@ -176,24 +179,20 @@ func TestUncleanRecovery(t *testing.T) {
 			o.awaitLeader(2)
 			o.wantRecords(100)
 		},
-		"only copies of an earlier run respond": func(t *testing.T, c *cluster.Cluster) {
-			o := newOutage(t, c, "flush.messages", "1")
-			o.write(20)
-			var restores []func()
-			for _, n := range c.Brokers[:2] {
-				restores = append(restores, o.snapshot(n.ID), n.BackUp(t, n.Dir()+"/"+layout.SyncedReplicasFile))
-			}
-			o.killAll()
-			o.wantRecords(20)
-			o.write(80)
-			o.killAll()
-			for _, restore := range restores {
-				restore()
-			}
+		"unclean elections are enabled": func(t *testing.T, c *cluster.Cluster) {
+			o := newOutage(t, c, "unclean.leader.election.enable", "true")
+			o.loseTails(2, 1)
 			o.startWithout(3)
-			o.wantNoLeader()
-			o.wantRecords(100)
+			o.awaitLeader(1)
+			o.wantRecords(20)
 		},
+	})
+}
+
+func TestUncleanRecoveryWithALongTimeout(t *testing.T) {
+	options := outageOptions()
+	options.Settings[recoveryTimeout] = "3600000"
+	runEach(t, options, scenarios{
 		"a new disk returns last": func(t *testing.T, c *cluster.Cluster) {
 			o := newOutage(t, c)
 			o.loseTails(3, 2)
@@ -201,25 +200,6 @@ func TestUncleanRecovery(t *testing.T) {
 			o.startWithout(3)
 			o.wantNoLeader()
 			o.wantRecords(30)
-		},
-		"syncing was off at the crash": func(t *testing.T, c *cluster.Cluster) {
-			o := newOutage(t, c, "flush.messages", "1")
-			o.configure("flush.messages", "1000")
-			o.loseTails(1, 2)
-			o.startWithout(3)
-			o.configure("flush.messages", "1")
-			o.wantNoLeader()
-			o.killAll()
-			o.startWithout(3)
-			o.wantNoLeader()
-			o.wantRecords(30)
-		},
-		"unclean elections are enabled": func(t *testing.T, c *cluster.Cluster) {
-			o := newOutage(t, c, "unclean.leader.election.enable", "true")
-			o.loseTails(2, 1)
-			o.startWithout(3)
-			o.awaitLeader(1)
-			o.wantRecords(20)
 		},
 		"following the advice": followRecoveryAdvice,
 	})
@@ -239,7 +219,7 @@ func followRecoveryAdvice(t *testing.T, c *cluster.Cluster) {
 	defer response.Body.Close()
 	report := string(must.Value(io.ReadAll(response.Body)))
 	must.Succeed(t, cluster.ContainsAll(report, "broker 1 ends at offset 20", "broker 2 ends at offset 10",
-		"broker 3 has not reported", "flush.messages=1"))
+		"broker 3 has not reported", "may be about to return"))
 	command := strings.Fields(regexp.MustCompile(`kafka-leader-election --[^"\\]+`).FindString(report))
 	c.MustTidemark(t, command[0], command[1:]...)
 	o.awaitLeader(1)

@@ -13,16 +13,11 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/quota"
-	"tidemark/internal/storage/logdir"
 )
 
 // Cluster connects a [Manager] to the other nodes. All functions are required.
 type Cluster struct {
 	BrokerEpoch func() int64
-	// PreviousBrokerEpoch is the epoch of the broker's registration before this run, or -1.
-	PreviousBrokerEpoch int64
-	// Survivors are the logs whose page cache has survived the crash of that run.
-	Survivors []logdir.LogFiles
 	// Connect opens a connection to a leader. After an error, the fetcher closes it and calls Connect again.
 	Connect        func(ctx context.Context, leader *metadata.Broker) (Conn, error)
 	AlterPartition func(context.Context, controller.AlterPartition) (controller.AlterPartitionResult, error)
@@ -74,8 +69,6 @@ type replication struct {
 	backlog   creationBacklog
 	clocks    peerClocks
 	proposals proposalQueue
-	synced    syncedReplicas
-	survivors survivors
 	repairs   repairQueue
 	yields    yields
 
@@ -97,8 +90,6 @@ func newReplication(m *Manager) *replication {
 		fetchers:  map[fetcherID]*fetcher{}, assigned: map[*Partition]*fetcher{},
 		downloads: make(chan struct{}, maxDownloads)}
 	r.backlog.waiting = map[kafka.TopicPartition]*metadata.LocalPartition{}
-	r.synced.entries = map[*Partition]*syncedEntry{}
-	r.survivors.logs = map[*Partition]trackedLog{}
 	r.repairs.added = await.NewSignal()
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	r.spawn = func(loop func()) {
@@ -151,8 +142,6 @@ func (r *replication) follow(changes metadata.LocalChanges) {
 		for _, tp := range list {
 			if p, err := r.manager.PartitionByID(tp.Topic.ID, tp.ID); err == nil {
 				r.assignFetcher(p)
-				r.addSynced(p, false)
-				r.trackFiles(p, false)
 			}
 		}
 	}

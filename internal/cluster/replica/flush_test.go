@@ -160,18 +160,3 @@ func TestFailedFlushAcknowledgesNothing(t *testing.T) {
 		}
 	}
 }
-
-func TestReplicaFlushesEarlierRecordsBeforeItCountsAsSynced(t *testing.T) {
-	w := newTestCluster(t, 0)
-	l := w.leader()
-	l.write(1)
-	w.setFlushMessages(1)
-	l.cluster.addSynced(l.p, false)
-	if l.cluster.synced.has(l.p) {
-		t.Error("the replica counts as synced before its flush")
-	}
-	l.cluster.flushSynced()
-	if synced, durable := l.cluster.synced.has(l.p), l.survivesPowerLoss("<1>"); !synced || !durable {
-		t.Errorf("counts as synced: %t, the record is durable: %t", synced, durable)
-	}
-}

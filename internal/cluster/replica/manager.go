@@ -145,13 +145,8 @@ func (m *Manager) Apply(d *metadata.Delta) error {
 	a := newApplyState(d.Image())
 	m.createAll(a, changes)
 	errs = append(errs, m.changeAll(a, slices.Concat(changes.Leaders, changes.Followers)))
-	if m.cluster == nil {
-		m.reconfigure(d)
-	} else {
-		m.cluster.reconfigure(a, d)
-		if !m.applied.Load() {
-			m.cluster.inheritSynced()
-		}
+	m.reconfigure(d)
+	if m.cluster != nil {
 		m.cluster.follow(changes)
 		m.cluster.followBrokers(d, earlier)
 	}

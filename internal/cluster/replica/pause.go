@@ -20,8 +20,6 @@ func (m *Manager) WithPartitionPaused(p *Partition, fn func() error) error {
 	p.changed(offline != nil)
 	if offline != nil {
 		m.notifyLeadership(p, false)
-	} else if m.cluster != nil {
-		m.cluster.trackFiles(p, false)
 	}
 	return err
 }

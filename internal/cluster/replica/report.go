@@ -14,22 +14,22 @@ func (m *Manager) DescribeLogs(partitions []kafka.TopicIDPartition) []*controlle
 	logs := make([]*controller.ReplicaLog, len(partitions))
 	for i, id := range partitions {
 		if p, err := m.PartitionByID(id.TopicID, id.Partition); err == nil {
-			if logs[i] = p.report(m.cluster.synced.has(p)); logs[i] != nil {
-				logs[i].Survived = m.cluster.survivors.has(p)
-			}
+			logs[i] = p.report(m.opts.Dirs.HighWatermark(p.Name()))
 		}
 	}
 	return logs
 }
 
-func (p *Partition) report(synced bool) *controller.ReplicaLog {
+func (p *Partition) report(checkpointed int64) *controller.ReplicaLog {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	if p.offline != nil || p.log == nil {
 		return nil
 	}
 	l := &controller.ReplicaLog{Broker: p.nodeID, LeaderEpoch: p.state.LeaderEpoch, EndOffset: p.log.EndOffset(),
-		HighWatermark: p.hw.Load(), Synced: synced, Incomplete: p.log.HasHoles(), StartOffset: new(p.log.StartOffset())}
+		HighWatermark: p.hw.Load(), Synced: p.log.Config().FlushMessages <= 1, StartOffset: new(p.log.StartOffset())}
+	// No crash leaves a synced log shorter than its checkpointed high watermark.
+	l.Incomplete = p.log.HasHoles() || l.Synced && l.EndOffset < checkpointed
 	epochs := p.log.Epochs()
 	for _, e := range epochs[max(len(epochs)-maxReportedEpochs, 0):] {
 		if e.StartOffset < l.EndOffset {

@@ -196,18 +196,6 @@ func TestFailedDeletionTakesTheDirectoryOffline(t *testing.T) {
 	}
 }
 
-// A replica that is wrongly listed would claim after a power loss that it has lost nothing.
-func TestEmptiedListOfSyncedReplicasSurvivesPowerLoss(t *testing.T) {
-	disk := vfs.NewMem()
-	s := openManager(t, testOptions(disk, &byHand{}, "/one"))
-	for _, want := range [][]kafka.TopicIDPartition{{{TopicID: kafka.UUID{9}}}, nil} {
-		s.SaveSyncedReplicas(7, want)
-		if got := openKnown(t, afterPowerLoss(disk)).SyncedReplicas(7); !slices.Equal(got, want) {
-			t.Errorf("got %v, want %v", got, want)
-		}
-	}
-}
-
 func TestSyncBatchesCoversANewSegment(t *testing.T) {
 	disk, name := vfs.NewMem(), "/"+layout.FileName(0, layout.Log)
 	writeFile(t, disk, "/new", oneRecord(t))

@@ -16,7 +16,7 @@ func TestUnfinishedResyncOfDataFormat6(t *testing.T) {
 	const live = "/d/a-0"
 	copied, future := path(1, layout.Deleted), path(2, layout.Future)
 	renames := [][2]string{{copied, future}, {live, path(3, layout.Deleted)}, {future, live}}
-	for done, wantEnd := range []int64{7, 12, 12, 12} {
+	for done, wantEnd := range []int64{7, 7, 12, 12} {
 		m, leader := newMover(t, 7).crash(1), newMover(t, 12)
 		must.Succeed(t, leader.log().Close(), m.disk.MkdirAll(copied, 0o755))
 		for _, name := range names(t, leader.disk, live) {

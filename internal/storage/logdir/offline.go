@@ -41,11 +41,6 @@ func (m *Manager) fail(d *directory, cause error) {
 	if m.opts.Offline != nil {
 		m.opts.Offline(d.path, lost, cause)
 	}
-	if m.opts.Replicated {
-		// The page cache may now differ from the disk. If the removal fails too, the controller's record of the failure
-		// or the remount that the disk needs keeps the logs from counting as survivors.
-		_ = d.removeSyncedReplicas()
-	}
 }
 
 // isSyncError reports whether a sync failed. Such a directory is never retried, because until the next boot the kernel

@@ -17,8 +17,7 @@ import (
 
 // liveness is what is known about the process of a session.
 //
-// Brokers are fenced in the order of these values. That matters only without ELR or with older brokers, where a
-// partition waits for the last member of its ISR.
+// Brokers are fenced in the order of these values, because a partition waits for the last members of its ISR.
 type liveness int
 
 const (
@@ -89,7 +88,7 @@ func (c *Controller) nextExpired() (expiredSession, bool) {
 		if e.liveness == running && (now.Sub(e.contact) > c.opts.SessionTimeout || c.shortSessionExpired(id, s, peers, now)) {
 			e.liveness = timedOut
 		}
-		if e.liveness != running {
+		if c.canEnd(e.liveness, peers) {
 			due = append(due, e)
 		}
 	}
@@ -99,6 +98,19 @@ func (c *Controller) nextExpired() (expiredSession, bool) {
 	return slices.MinFunc(due, func(a, b expiredSession) int {
 		return cmp.Or(cmp.Compare(a.liveness, b.liveness), a.contact.Compare(b.contact), cmp.Compare(a.BrokerID, b.BrokerID))
 	}), true
+}
+
+// canEnd reports whether a session can end now. That of a restarted node outlasts those of the voters that this
+// Controller has not heard from. After a crash of all nodes, one that stays down would otherwise always be the last
+// member of its ISRs. The caller holds sessions.mu.
+func (c *Controller) canEnd(l liveness, peers []Peer) bool {
+	if l != restarted {
+		return l != running
+	}
+	return !slices.ContainsFunc(peers, func(p Peer) bool {
+		s := c.sessions.byBroker[p.ID]
+		return s != nil && s.alive.IsZero() && !c.isCurrent(p)
+	})
 }
 
 // excludePause extends the sessions by the time for which this process was paused. The heartbeats from that time are

@@ -145,6 +145,7 @@ func (n *node) replay() *metalog.Replay {
 func (n *node) reopen() {
 	n.t.Helper()
 	decider := controller.New(controller.Options{ClusterID: clusterID, NodeID: 1, DefaultPartitions: 1,
+		RecoveryTimeoutMs:        5000,
 		DefaultReplicationFactor: 1, MinInsyncReplicas: 1, Features: metadata.SupportedFeatures(),
 		Validate: func(_ metadata.Release, _ metadata.ConfigResource, _, _ map[string]string) error { return nil }})
 	var err error

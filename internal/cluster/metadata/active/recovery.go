@@ -25,22 +25,14 @@ type LogsResponse struct {
 	Logs        []*controller.ReplicaLog `json:"Logs"` // in the order of the request; nil for an offline replica
 }
 
-// DescribeLogsFunc sends a request to a broker. Its error wraps errors.ErrUnsupported if the broker does not know the
-// request, or [ErrMaybeUnsupported] if that is one of the possible causes.
+// DescribeLogsFunc sends a request to a broker.
 type DescribeLogsFunc func(ctx context.Context, broker int32, r LogsRequest) (LogsResponse, error)
-
-// ErrMaybeUnsupported counts as errors.ErrUnsupported if it persists.
-var ErrMaybeUnsupported = errors.New("the broker may run an older release")
 
 const (
 	logsTimeout       = 3 * time.Second
 	maxLogsPerRequest = 5000
 	// recoveryInterval is how often the logs are requested again while the metadata does not change.
 	recoveryInterval = time.Second
-	// returnWait is how long an election waits for the missing replicas after another one has returned.
-	returnWait = 5 * time.Second
-	// unsupportedAfter exceeds the longest backoff of a broker that polls a dedicated controller for requests.
-	unsupportedAfter = 35 * time.Second
 	// maxListedRecoveries limits the size of the controller's status.
 	maxListedRecoveries = 1000
 )
@@ -49,6 +41,8 @@ const (
 type recovery struct {
 	image   *metadata.Image // of the last round
 	retryAt time.Time       // zero if the last round had nothing to do
+	// pendingSince is kept for each partition, so that a replica that keeps restarting cannot prolong the wait.
+	pendingSince map[kafka.TopicPartition]time.Time
 
 	mu      locks.Mutex          // guards the fields below
 	brokers map[int32]respondent // the active brokers
@@ -56,8 +50,8 @@ type recovery struct {
 }
 
 type respondent struct {
-	epoch                     int64
-	activeSince, failingSince time.Time
+	epoch       int64
+	activeSince time.Time
 }
 
 // RecoverPartitions runs one round of unclean recovery, and returns the number of leaders that it elected. Call it
@@ -69,8 +63,9 @@ func (c *Controller) RecoverPartitions(ctx context.Context) (elected int) {
 	}
 	r.image, r.retryAt = s.image, time.Time{}
 	r.followBrokers(s.image, now)
-	cmd := controller.RecoverPartitions{Brokers: c.collectLogs(ctx, s.image)}
+	cmd := controller.RecoverPartitions{Brokers: c.collectLogs(ctx, s.image), Waited: r.waited(now)}
 	if len(cmd.Brokers) == 0 {
+		r.pendingSince = nil
 		c.setWaiting(nil)
 		return 0
 	}
@@ -88,7 +83,11 @@ func (c *Controller) RecoverPartitions(ctx context.Context) (elected int) {
 		return 0
 	}
 	var waiting []controller.Recovery
+	r.pendingSince = map[kafka.TopicPartition]time.Time{}
 	for _, p := range d.Result.([]controller.Recovery) {
+		if p.Pending {
+			r.pendingSince[p.TopicPartition] = now.Add(-cmd.Waited[p.TopicPartition])
+		}
 		if p.Elected {
 			elected++
 			c.opts.Logger.Warn("elected a leader by unclean recovery", "partition", p.String(), "leader", p.Best,
@@ -101,11 +100,19 @@ func (c *Controller) RecoverPartitions(ctx context.Context) (elected int) {
 	return elected
 }
 
+func (r *recovery) waited(now time.Time) map[kafka.TopicPartition]time.Duration {
+	waited := make(map[kafka.TopicPartition]time.Duration, len(r.pendingSince))
+	for name, since := range r.pendingSince {
+		waited[name] = now.Sub(since)
+	}
+	return waited
+}
+
 func (c *Controller) setWaiting(waiting []controller.Recovery) {
 	c.recovery.mu.Lock()
 	defer c.recovery.mu.Unlock()
 	if len(waiting) > 0 && len(c.recovery.waiting) == 0 {
-		c.opts.Logger.Warn("partitions have no leader until more replicas return; tidemark why shows their logs",
+		c.opts.Logger.Warn("partitions without a leader are waiting for more replicas; tidemark why shows their logs",
 			"partition", waiting[0].String(), "reason", waiting[0].Reason)
 	}
 	c.recovery.waiting = waiting
@@ -141,9 +148,14 @@ func (c *Controller) collectLogs(ctx context.Context, image *metadata.Image) map
 	for id, partitions := range controller.LogsToCompare(image) {
 		requests.Go(func() {
 			logs, err := c.requestLogs(ctx, image, id, partitions)
+			if err != nil {
+				c.opts.Logger.Debug("a broker has not reported its logs", "broker", id, "error", err)
+			}
 			r.mu.Lock()
 			defer r.mu.Unlock()
-			logs.Recent, logs.Unsupported = r.noteResult(id, err, c.opts.Clock())
+			if b, known := r.brokers[id]; known {
+				logs.ActiveFor = c.opts.Clock().Sub(b.activeSince)
+			}
 			all[id] = logs
 		})
 	}
@@ -151,28 +163,10 @@ func (c *Controller) collectLogs(ctx context.Context, image *metadata.Image) map
 	return all
 }
 
-// noteResult records the outcome of a request to a broker. The caller holds mu.
-func (r *recovery) noteResult(id int32, err error, now time.Time) (recent, unsupported bool) {
-	b, known := r.brokers[id]
-	if unsupported = errors.Is(err, errors.ErrUnsupported); err == nil || unsupported {
-		b.failingSince = time.Time{}
-	} else if b.failingSince.IsZero() {
-		b.failingSince = now
-	}
-	if known {
-		r.brokers[id] = b
-	}
-	return now.Sub(later(b.activeSince, b.failingSince)) < returnWait,
-		unsupported || errors.Is(err, ErrMaybeUnsupported) && now.Sub(b.failingSince) >= unsupportedAfter
-}
-
 func (c *Controller) requestLogs(ctx context.Context, image *metadata.Image, broker int32,
 	partitions []kafka.TopicIDPartition) (controller.BrokerLogs, error) {
 	result := controller.BrokerLogs{BrokerEpoch: image.Broker(broker).Epoch,
 		Logs: map[kafka.TopicIDPartition]*controller.ReplicaLog{}}
-	for _, id := range partitions {
-		result.Logs[id] = nil
-	}
 	if c.opts.DescribeLogs == nil {
 		return result, errors.ErrUnsupported
 	}

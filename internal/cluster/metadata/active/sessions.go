@@ -56,10 +56,10 @@ func (c *Controller) register(cmd controller.RegisterBroker) (any, error) {
 	peers := c.opts.Consensus.Peers()
 	c.sessions.mu.Lock()
 	s := c.sessions.byBroker[cmd.BrokerID]
-	cmd.HasSession = !own && s != nil && c.blocksRegistration(s, cmd.Registration, peers)
+	cmd.HasSession = s != nil && c.blocksRegistration(s, cmd.Registration, peers)
 	c.sessions.mu.Unlock()
 	result, err := c.writer.Execute(cmd)
-	if errors.Is(err, controller.ErrDuplicateBrokerRegistration) {
+	if !own && errors.Is(err, controller.ErrDuplicateBrokerRegistration) {
 		c.noteDuplicate(cmd.Registration)
 	}
 	if err != nil {
@@ -74,14 +74,17 @@ func (c *Controller) register(cmd controller.RegisterBroker) (any, error) {
 	return result, nil
 }
 
-// blocksRegistration reports whether the process of a session may still be running. One that was told to shut down and
+// blocksRegistration reports whether a session must continue. A process that was told to shut down and
 // has written its epoch to the clean shutdown markers has exited. Kafka waits for the session to expire even then.
 func (c *Controller) blocksRegistration(s *session, r controller.Registration, peers []Peer) bool {
 	last := c.Image().Broker(r.BrokerID)
 	if last == nil || last.Epoch != s.epoch || s.released && r.PreviousEpoch == s.epoch {
 		return false
 	}
-	return c.liveness(r.BrokerID, s, peers) == running
+	if r.BrokerID == c.opts.NodeID {
+		return !c.canEnd(restarted, peers)
+	}
+	return !c.canEnd(c.liveness(r.BrokerID, s, peers), peers)
 }
 
 // touchSession extends or begins the session of a heartbeat. For a stale epoch it returns a session that is not kept.

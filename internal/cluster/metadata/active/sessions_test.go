@@ -148,6 +148,27 @@ func TestRestartOfAllNodes(t *testing.T) {
 	}
 }
 
+func TestSilentVoterIsFencedBeforeRestartedOnes(t *testing.T) {
+	n := newNode(t, vfs.NewMem(), 2, 3)
+	n.serve(1, 2, 3)
+	must.Succeed(t, n.submit(creation("a", 3)))
+	n.restart()
+	n.replace(2, 2)
+	n.change(3, func(p *Peer) { p.Responded = false })
+	n.pass(8)
+	wantError(t, n.enrol(1, 2), controller.ErrDuplicateBrokerRegistration)
+	wantError(t, n.enrol(2, 2), controller.ErrDuplicateBrokerRegistration)
+	if ids := n.DuplicateIDs(); len(ids) > 0 {
+		t.Errorf("reported as duplicates: %v", ids)
+	}
+	n.pass(1)
+	must.Succeed(t, n.enrol(1, 2), n.enrol(2, 2))
+	n.pass(1, 1, 2)
+	if p := n.Image().Topic("a").Partition(0); p.Leader != 2 {
+		t.Errorf("the partition waits for the node that is not back: %+v", p)
+	}
+}
+
 func TestSessionOfThePredecessor(t *testing.T) {
 	for name, c := range map[string]struct {
 		silence time.Duration // before the election

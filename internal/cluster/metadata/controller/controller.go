@@ -22,6 +22,7 @@ type Options struct {
 	MinInsyncReplicas        int32                   // static min.insync.replicas
 	UncleanLeaderElection    bool                    // static unclean.leader.election.enable
 	NoUncleanRecovery        bool                    // tidemark.unclean.recovery.enable=false
+	RecoveryTimeoutMs        int64                   // tidemark.unclean.recovery.timeout.ms
 	NoTopicDeletion          bool                    // delete.topic.enable=false
 	Features                 []metadata.FeatureRange // the levels that this node supports
 	Tokens                   config.DelegationTokens
@@ -44,6 +45,7 @@ func NodeOptions(clusterID string, static *config.Node, current func() *config.N
 		DefaultPartitions: b.NumPartitions, DefaultReplicationFactor: int16(b.DefaultReplicationFactor),
 		MinInsyncReplicas: topic.MinInsyncReplicas, UncleanLeaderElection: topic.UncleanLeaderElectionEnable,
 		NoUncleanRecovery: !static.UncleanRecovery(),
+		RecoveryTimeoutMs: static.UncleanRecoveryTimeoutMs(),
 		NoTopicDeletion:   !b.DeleteTopicEnable,
 		Features:          metadata.SupportedFeatures(),
 		Tokens:            static.DelegationTokens(),

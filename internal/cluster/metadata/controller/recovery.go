@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"tidemark/internal/base/lists"
 	"tidemark/internal/kafka"
@@ -11,21 +12,20 @@ import (
 )
 
 // Unclean recovery (KIP-966) finds a leader when no member of the ISR or the ELR can be elected. Its state is in the
-// metadata and on the brokers' disks, so a new active controller only has to request the logs again.
+// metadata and on the brokers' disks, so a new active controller only has to request the logs and wait again.
 
 // BrokerLogs is a broker's description of its logs.
 type BrokerLogs struct {
 	BrokerEpoch int64
 	Logs        map[kafka.TopicIDPartition]*ReplicaLog // nil for a log that was requested but not reported
-	Unsupported bool                                   // the broker runs a release that cannot describe its logs
-	// Recent means that the broker has only just become active or stopped responding, so more logs may be reported soon.
-	Recent bool
+	ActiveFor   time.Duration                          // how long the controller has seen the broker active
 }
 
-// RecoverPartitions elects the most complete log of each leaderless partition, where that is safe or the topic allows
-// unclean elections. Its result is a []Recovery.
+// RecoverPartitions elects the most complete log of each leaderless partition, where Kafka would elect a leader or no
+// committed record can be lost. Its result is a []Recovery.
 type RecoverPartitions struct {
 	Brokers map[int32]BrokerLogs
+	Waited  map[kafka.TopicPartition]time.Duration // how long each recovery has been Pending
 }
 
 // Recovery is the state of one partition's unclean recovery. It is part of the protocol between nodes.
@@ -36,6 +36,7 @@ type Recovery struct {
 	Best    int32        `json:"Best"`    // the replica that an unclean election chooses, or NoLeader
 	Elected bool         `json:"Elected"`
 	Reason  string       `json:"Reason"` // why Best was or was not elected
+	Pending bool         `json:"-"`      // the election waits only for the timeout
 }
 
 // DescribeLogs lists the replicas' logs for operators.
@@ -73,15 +74,18 @@ func (c RecoverPartitions) decide(d *decider) (any, error) {
 				}
 				continue
 			}
-			r := change.recoveryInput(c.Brokers).decide()
-			r.TopicPartition = kafka.TopicPartition{Topic: t.Name, Partition: id}
+			name, in := kafka.TopicPartition{Topic: t.Name, Partition: id}, change.recoveryInput(c.Brokers)
+			in.timedOut = c.Waited[name].Milliseconds() >= d.RecoveryTimeoutMs
+			r := in.decide()
+			r.TopicPartition = name
+			if r.Elected && len(d.records) >= maxElections {
+				r.Elected, r.Pending, r.Reason = false, true, "other partitions are elected first"
+			}
 			if r.Elected {
 				change.recoverWith(r.Best)
 				r.Best = d.change(change).Leader // a clean election takes precedence
 			}
-			if all = append(all, r); len(d.records) == maxElections {
-				return all, nil
-			}
+			all = append(all, r)
 		}
 	}
 	return all, nil
@@ -136,13 +140,13 @@ func awaitedReplicas(image *metadata.Image, p *metadata.Partition) []int32 {
 
 // lastInSync returns the replicas that received every committed record. The first is the last leader, if the partition
 // has lost its leader and that one is known.
-func lastInSync(p *metadata.Partition) []int32 { return slices.Concat(p.LastKnownELR, p.ISR, p.ELR) }
+func lastInSync(p *metadata.Partition) []int32 { return slices.Concat(p.ISR, p.LastKnownELR, p.ELR) }
 
 // recoveryInput ignores a log that may have changed since it was reported, because its broker has restarted or the
 // partition has had a leader.
 func (c *partitionChange) recoveryInput(brokers map[int32]BrokerLogs) recoveryInput {
 	d, p := c.d, c.partition
-	in := recoveryInput{awaited: awaitedReplicas(d.Image, p), lastInSync: lastInSync(p), hasELR: len(p.ELR) > 0,
+	in := recoveryInput{awaited: awaitedReplicas(d.Image, p), lastInSync: lastInSync(p), elr: p.ELR,
 		minISR: d.minISR(c.topic), uncleanAllowed: d.uncleanElectionEnabled(c.topic)}
 	for _, id := range p.Replicas {
 		if !d.isActive(id) {
@@ -152,19 +156,17 @@ func (c *partitionChange) recoveryInput(brokers map[int32]BrokerLogs) recoveryIn
 			in.electable = append(in.electable, id)
 		}
 		b := brokers[id]
-		reported, asked := b.Logs[kafka.TopicIDPartition{TopicID: c.topic.ID, Partition: c.id}]
-		if !asked || b.BrokerEpoch != d.Image.Broker(id).Epoch || reported != nil && reported.LeaderEpoch != p.LeaderEpoch {
-			in.recent = true
+		reported := b.Logs[kafka.TopicIDPartition{TopicID: c.topic.ID, Partition: c.id}]
+		if reported == nil || b.BrokerEpoch != d.Image.Broker(id).Epoch || reported.LeaderEpoch != p.LeaderEpoch {
+			in.expectsMore = true
 			continue
 		}
-		in.recent, in.unsupported = in.recent || b.Recent, in.unsupported || b.Unsupported
-		if reported != nil {
-			log := *reported
-			log.Broker, log.Incomplete = id, log.Incomplete || !c.accepts(id)
-			// No checksum covers the leader epoch of a batch, so ignore one that the partition has never had.
-			log.Epochs = slices.DeleteFunc(slices.Clone(log.Epochs), func(e EpochStart) bool { return e.Epoch > p.LeaderEpoch })
-			in.logs = append(in.logs, log)
-		}
+		in.expectsMore = in.expectsMore || b.ActiveFor.Milliseconds() < d.RecoveryTimeoutMs
+		log := *reported
+		log.Broker, log.Incomplete = id, log.Incomplete || !c.accepts(id)
+		// No checksum covers the leader epoch of a batch, so ignore one that the partition has never had.
+		log.Epochs = slices.DeleteFunc(slices.Clone(log.Epochs), func(e EpochStart) bool { return e.Epoch > p.LeaderEpoch })
+		in.logs = append(in.logs, log)
 	}
 	return in
 }

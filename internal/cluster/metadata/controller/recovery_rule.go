@@ -14,9 +14,9 @@ type ReplicaLog struct {
 	Epochs        []EpochStart `json:"Epochs"`      // the last leader epochs that have records, oldest first
 	EndOffset     int64        `json:"EndOffset"`
 	HighWatermark int64        `json:"HighWatermark"`
-	// Synced means that the replica has synced every append since it was last in the ISR, and everything before that.
+	// Synced means that the replica has flush.messages=1.
 	Synced bool `json:"Synced"`
-	// Survived means that only the process has crashed since the replica was last in the ISR, so it has lost no write.
+	// Survived is sent only by release 0.5.0, and does not affect the election.
 	Survived bool `json:"Survived,omitempty"`
 	// Incomplete means that the replica is known to have lost records.
 	Incomplete bool `json:"Incomplete"`
@@ -65,10 +65,12 @@ type recoveryInput struct {
 	awaited    []int32      // see awaitedReplicas
 	lastInSync []int32      // see the function
 	electable  []int32      // active replicas with an online log directory, in order of preference
+	elr        []int32
 	minISR     int
 
-	hasELR, uncleanAllowed bool
-	recent, unsupported    bool // see BrokerLogs
+	uncleanAllowed bool
+	expectsMore    bool // a replica has only just returned, or is active but has not reported
+	timedOut       bool
 }
 
 // decide chooses a leader, and determines whether to elect it without an operator.
@@ -80,74 +82,75 @@ func (in recoveryInput) decide() Recovery {
 			r.Missing = append(r.Missing, id)
 		}
 	}
-	doubt := in.doubt()
-	switch {
+	switch obstacle := in.obstacle(); {
 	case r.Best == metadata.NoLeader:
 		r.Reason = "no running replica can lead"
-	case len(in.logs) == 1 && !slices.Contains(in.electable, r.Best):
+	case len(in.logs) == 1 && !slices.Contains(in.electable, r.Best) && !in.uncleanAllowed:
 		r.Reason = "the only available log has lost records"
 	case len(r.Missing) == 0:
 		r.Elected, r.Reason = true, "all replicas have reported their logs"
-	case in.unsupported && !in.hasELR && in.lastLeaderIsElectable():
-		r.Elected, r.Reason = true, "a replica cannot report its log, and the last leader has returned"
-	case doubt != "" && !in.uncleanAllowed:
-		r.Reason = doubt
-	case in.recent && (doubt != "" || !in.lastLeaderSurvived()): // a missing replica may have records with acks=1
-		r.Reason = "the other replicas may be about to return"
-	case doubt == "":
-		r.Elected, r.Best, r.Reason = true, best.Broker, "the available replicas have every acknowledged record"
-	default:
+	case in.uncleanAllowed && !in.expectsMore:
 		r.Elected, r.Reason = true, "unclean.leader.election.enable is set"
+	case obstacle != "":
+		r.Reason = obstacle
+	case !in.timedOut:
+		r.Pending, r.Reason = true, "the other replicas may be about to return"
+	default:
+		r.Elected, r.Reason = true, "the other replicas have not reported their logs in time"
 	}
 	return r
 }
 
-// doubt returns "" if bestLog provably has every committed record, and otherwise the reason why it may not.
+// obstacle returns why the partition stays without a leader even after the timeout, or "". Kafka also waits for the ELR
+// and for the last leader, so an election without them could lose records that Kafka keeps.
+func (in recoveryInput) obstacle() string {
+	switch {
+	case in.uncleanAllowed, in.hasCommittedRecords():
+		return ""
+	case slices.ContainsFunc(in.elr, func(id int32) bool { return in.logOf(id) == nil }):
+		return "an eligible leader replica is unavailable"
+	case len(in.lastInSync) == 0:
+		return "it does not know which replicas were in sync"
+	case in.logOf(in.lastInSync[0]) == nil:
+		if !in.lastLeaderIsElectable() {
+			return "the last leader is unavailable"
+		}
+	case !slices.ContainsFunc(in.logs, in.meetsDurability):
+		return "the last leader has lost records"
+	}
+	return ""
+}
+
+// meetsDurability reports whether a log is as complete as its settings promise after a power loss.
+func (in recoveryInput) meetsDurability(l ReplicaLog) bool {
+	return slices.Contains(in.electable, l.Broker) && (!l.Synced || !l.Incomplete && in.wasInSync(l))
+}
+
+// hasCommittedRecords reports whether bestLog has every committed record, whatever the missing replicas hold.
 //
 //  1. A replica in lastInSync received every committed record. The high watermark waits for the ISR, and does not
 //     advance while the ISR is below min.insync.replicas. The ELR and the last known ELR hold only replicas that left
-//     the ISR during that time. Both are cleared when the ISR is large enough again, when min.insync.replicas changes,
-//     and by an unclean election. So earlier configs and assignments do not matter.
-//  2. If its log is Synced, a crash has removed none of those records. The broker reports what it did before the crash,
-//     whatever flush.messages is now and wherever that is set. A new disk or a copy from an earlier run is not Synced.
+//     the ISR during that time.
+//  2. If its log is Synced, a crash has removed none of those records.
 //  3. bestLog is that log, extends it, or diverges from it only above the committed records. So it can fill
 //     its holes from that log.
 //  4. A missing replica that still acts as the leader commits nothing more. It needs another replica in its ISR, but
 //     those that have reported no longer fetch from it, and fewer than min.insync.replicas are left.
 //
-// Step 2 fails for a disk snapshot that was taken during the broker's last run, which the broker cannot distinguish
-// from a crash. Two checks limit that risk: the log must reach every reported high watermark, and so many intact
-// replicas must report that every possible ISR includes one of them. A log that has Survived needs only the first
-// check, because its broker has verified that the files are the originals.
-func (in recoveryInput) doubt() string {
-	unknown, committed := len(in.awaited), int64(0)
+// Step 2 fails for a restored disk snapshot, or if flush.messages was lowered after the crash. To limit that risk, the
+// log must reach every reported high watermark, and enough intact replicas must report to accept writes again.
+func (in recoveryInput) hasCommittedRecords() bool {
+	intact, committed := 0, int64(0)
 	for _, l := range in.logs {
 		committed = max(committed, l.HighWatermark)
 		if !l.Incomplete && slices.Contains(in.awaited, l.Broker) {
-			unknown--
+			intact++
 		}
 	}
-	if slices.ContainsFunc(in.logs, func(l ReplicaLog) bool {
-		return l.Survived && !l.Incomplete && in.wasInSync(l) && l.EndOffset >= committed
-	}) {
-		return ""
-	}
-	if unknown >= in.minISR {
-		return "the missing or incomplete replicas are enough to satisfy min.insync.replicas"
-	}
-	doubt := "no available replica is known to have been in sync until the outage"
-	for _, l := range in.logs {
-		switch {
-		case l.Incomplete || !in.wasInSync(l):
-		case !l.Synced:
-			doubt = "the available replicas are not known to have synced every write (flush.messages=1)"
-		case l.EndOffset < committed:
-			doubt = "a replica that was in sync has lost committed records"
-		default:
-			return ""
-		}
-	}
-	return doubt
+	return intact >= in.minISR && len(in.awaited)-intact < in.minISR &&
+		slices.ContainsFunc(in.logs, func(l ReplicaLog) bool {
+			return l.Synced && in.meetsDurability(l) && l.EndOffset >= committed
+		})
 }
 
 // bestLog returns the log with the most history, or nil. Holes do not count against it, because a leader fills them
@@ -183,10 +186,11 @@ func (in recoveryInput) outranks(a, b ReplicaLog) bool {
 	return a.StartOffset != nil && b.StartOffset != nil && *a.StartOffset < *b.StartOffset
 }
 
-// choose returns the winner of an unclean election. Without the logs to compare, it follows Kafka.
+// choose returns the winner of an unclean election. Like Kafka, it prefers a last leader that is active but has
+// not reported, because the other logs may lack committed records.
 func (in recoveryInput) choose(best *ReplicaLog) int32 {
 	switch {
-	case in.lastLeaderIsElectable() && (best == nil || in.unsupported && in.logOf(in.lastInSync[0]) == nil):
+	case in.lastLeaderIsElectable() && (best == nil || in.logOf(in.lastInSync[0]) == nil && !in.hasCommittedRecords()):
 		return in.lastInSync[0]
 	case best != nil:
 		return best.Broker
@@ -198,11 +202,6 @@ func (in recoveryInput) choose(best *ReplicaLog) int32 {
 
 func (in recoveryInput) lastLeaderIsElectable() bool {
 	return len(in.lastInSync) > 0 && slices.Contains(in.electable, in.lastInSync[0])
-}
-
-func (in recoveryInput) lastLeaderSurvived() bool {
-	return in.lastLeaderIsElectable() &&
-		slices.ContainsFunc(in.logs, func(l ReplicaLog) bool { return l.Broker == in.lastInSync[0] && l.Survived })
 }
 
 func (in recoveryInput) wasInSync(l ReplicaLog) bool { return slices.Contains(in.lastInSync, l.Broker) }

@@ -31,7 +31,7 @@ func TestRecoveryRule(t *testing.T) {
 		elected bool
 	}{
 		"two of three":           {func(*input) {}, 1, true},
-		"just returned":          {func(in *input) { in.recent = true }, 1, false},
+		"just returned":          {func(in *input) { in.timedOut = false }, 1, false},
 		"tie":                    {func(in *input) { in.logs[0].EndOffset = 20 }, 2, true},
 		"not synced":             {func(in *input) { in.logs[1].Synced = false }, 1, false},
 		"not in sync":            {func(in *input) { in.lastInSync = []int32{3} }, 1, false},
@@ -42,22 +42,60 @@ func TestRecoveryRule(t *testing.T) {
 		"all report":             {func(in *input) { third(in, 40, false) }, 3, true},
 		"new disk":               {func(in *input) { third(in, 0, true) }, 1, true},
 		"longest has a hole":     {func(in *input) { third(in, 40, true) }, 3, true},
-		"hole on release 0.4.0":  {func(in *input) { third(in, 40, true); in.logs[2].StartOffset = nil }, 1, false},
+		"hole on release 0.4.0":  {func(in *input) { third(in, 40, true); in.logs[2].StartOffset = nil }, 1, true},
 		"intact wins a tie":      {func(in *input) { third(in, 30, true) }, 1, true},
 		"earlier start wins":     {func(in *input) { third(in, 40, false); startsLater(&in.logs[1]) }, 3, true},
-		"only a lost log":        {func(in *input) { onlyLost(in, 30) }, 1, false},
+		"only a lost log":        {func(in *input) { onlyLost(in, 30); in.uncleanAllowed = false }, 1, false},
+		"lost log, unclean":      {func(in *input) { onlyLost(in, 30) }, 1, true},
 		"only an empty disk":     {func(in *input) { onlyLost(in, 0) }, metadata.NoLeader, false},
 		"uncommitted divergence": {laterEpoch, 2, true},
 		"committed divergence":   {func(in *input) { laterEpoch(in); in.logs[0].HighWatermark = 11 }, 1, true},
 		"emptied by retention":   {func(in *input) { in.logs[0].Epochs = nil }, 1, true},
-		"older release":          {func(in *input) { in.unsupported, in.electable = true, in.awaited }, 3, true},
+		"silent last leader":     {func(in *input) { in.electable = in.awaited }, 1, true},
 		"no candidate":           {func(in *input) { in.logs, in.electable = nil, nil }, metadata.NoLeader, false},
 	} {
 		in := input{logs: []ReplicaLog{syncedLog(1, 30), syncedLog(2, 20)}, awaited: []int32{1, 2, 3},
-			lastInSync: []int32{3, 2}, electable: []int32{1, 2}, minISR: 2}
+			lastInSync: []int32{3, 2}, electable: []int32{1, 2}, minISR: 2, timedOut: true}
 		c.change(&in)
 		if r := in.decide(); r.Best != c.best || r.Elected != c.elected {
 			t.Errorf("%s: got %+v, want broker %d and elected=%v", name, r, c.best, c.elected)
+		}
+	}
+}
+
+// Broker 2 was the last leader, broker 1 has the longer log, and broker 3 is away.
+func TestWhichRecoveriesTimeOut(t *testing.T) {
+	type input = recoveryInput
+	const none = metadata.NoLeader
+	newDisk := func(in *input) { in.logs[1], in.electable = ReplicaLog{Broker: 2, Incomplete: true}, []int32{1} }
+	alone := func(in *input) { in.logs, in.electable = in.logs[1:], []int32{2} }
+	for name, c := range map[string]struct {
+		change            func(*input)
+		leader, withFsync int32
+	}{
+		"the last leader is back": {func(*input) {}, 1, 1},
+		"it is alone":             {alone, 2, 2},
+		"it is alone with a hole": {func(in *input) { alone(in); in.logs[0].Incomplete = true }, 2, none},
+		"it does not report":      {func(in *input) { in.logs = in.logs[:1] }, 2, 2},
+		"nobody reports":          {func(in *input) { in.logs = nil }, 2, 2},
+		"it has a new disk":       {newDisk, 1, 1},
+		"new disk and stale log":  {func(in *input) { newDisk(in); in.lastInSync = []int32{2, 3} }, 1, none},
+		"it is away":              {func(in *input) { in.lastInSync = []int32{3, 1} }, none, 1},
+		"the ELR is away":         {func(in *input) { in.elr = []int32{3} }, none, 1},
+		"alone without the ELR":   {func(in *input) { alone(in); in.elr = []int32{3} }, none, none},
+		"unclean without the ELR": {func(in *input) { alone(in); in.elr, in.uncleanAllowed = []int32{3}, true }, 2, 2},
+	} {
+		for synced, want := range map[bool]int32{false: c.leader, true: c.withFsync} {
+			in := input{logs: []ReplicaLog{syncedLog(1, 30), syncedLog(2, 20)}, awaited: []int32{1, 2, 3},
+				lastInSync: []int32{2, 1}, electable: []int32{1, 2}, minISR: 2, expectsMore: true}
+			in.logs[0].Synced, in.logs[1].Synced = synced, synced
+			c.change(&in)
+			before := in.decide()
+			in.timedOut = true
+			r := in.decide()
+			if before.Elected || before.Pending != r.Elected || r.Elected != (want != none) || r.Elected && r.Best != want {
+				t.Errorf("%s, synced=%v: got %+v and then %+v, want leader %d", name, synced, before, r, want)
+			}
 		}
 	}
 }
@@ -85,7 +123,7 @@ func (k *cluster) setMinISR(value string) {
 
 // reportLogs lets each active broker report a log that ends at its id.
 func (k *cluster) reportLogs() RecoverPartitions {
-	c := RecoverPartitions{map[int32]BrokerLogs{}}
+	c := RecoverPartitions{Brokers: map[int32]BrokerLogs{}}
 	for id, partitions := range LogsToCompare(k.image) {
 		l := syncedLog(id, int64(id))
 		l.LeaderEpoch = k.image.Topic("a").Partition(0).LeaderEpoch
@@ -160,6 +198,7 @@ func TestUnregisteringTheOtherReplicaEndsTheWait(t *testing.T) {
 	}
 	k.do(FenceBroker{2, k.image.Broker(2).Epoch})
 	k.addBroker(1)
+	k.c.o.RecoveryTimeoutMs = 5000
 	wantLeader(metadata.NoLeader)
 	k.do(UnregisterBroker{BrokerID: 2})
 	wantLeader(1)
