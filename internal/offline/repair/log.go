@@ -306,6 +306,9 @@ func (l *logRepair) change(fsys vfs.FS) error {
 		if err == nil {
 			err = fsys.Rename(l.name+segment.TemporarySuffix, l.name)
 		}
+		if err != nil {
+			_ = fsys.Remove(l.name + segment.TemporarySuffix) // if this fails too, the next startup removes the file
+		}
 	}
 	if err != nil {
 		return err

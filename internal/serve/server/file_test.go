@@ -114,6 +114,20 @@ func TestFileShared(t *testing.T) {
 	wg.Wait()
 }
 
+// truncatedFile loses its descriptor during a response, like the file of a log that is truncated and grows again.
+type truncatedFile struct {
+	vfs.File
+	used bool
+}
+
+func (f *truncatedFile) Fd() (uintptr, bool) {
+	if f.used {
+		return 0, false
+	}
+	f.used = true
+	return f.File.Fd()
+}
+
 // If a file shrinks after its size was sent, the server can only close the connection.
 func TestShortFile(t *testing.T) {
 	f, data := randomFile(t, 1<<20)
@@ -123,6 +137,8 @@ func TestShortFile(t *testing.T) {
 		{protocol.FilePart(f, end-copyBelow, copyBelow+1)},
 		{protocol.FilePart(f, 0, end+sendChunk)},
 		{protocol.FilePart(memoryFile{data: data}, end-100, 101)},
+		{protocol.FilePart(&truncatedFile{File: f}, 0, 100)},
+		{protocol.FilePart(&truncatedFile{File: f}, 0, end), protocol.BytesPart([]byte("tagged fields"))},
 	} {
 		s := fileServer(t, []protocol.Parts{body})
 		c := s.dial(t)

@@ -167,11 +167,22 @@ func (w *partWriter) bytes(b []byte) error {
 	return nil
 }
 
-// file adds n bytes of f, starting at pos.
-func (w *partWriter) file(f vfs.File, pos, n int64) error {
+// file adds n bytes of f, starting at pos. A file of a log loses its descriptor if the range is truncated. The response
+// must then stay incomplete, because the descriptor may have supplied bytes that were appended afterwards.
+func (w *partWriter) file(f vfs.File, pos, n int64) (err error) {
+	_, hadDescriptor := f.Fd()
 	if w.tls != nil {
-		return w.tls.file(f, pos, n)
+		err = w.tls.file(f, pos, n)
+	} else {
+		err = w.plainFile(f, pos, n)
 	}
+	if _, ok := f.Fd(); hadDescriptor && !ok {
+		return errShortFile
+	}
+	return err
+}
+
+func (w *partWriter) plainFile(f vfs.File, pos, n int64) error {
 	fd, ok := f.Fd()
 	for n > 0 {
 		chunk := min(n, sendChunk)

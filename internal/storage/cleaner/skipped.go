@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/scrub"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
@@ -26,9 +27,9 @@ func (e *badSegment) Unwrap() error { return e.cause }
 // skipReasons records why segments are skipped, by base offset.
 type skipReasons map[int64]error
 
-// asBadSegment wraps err in a *badSegment, unless it is nil, an I/O error or errStopped.
+// asBadSegment wraps err in a *badSegment, unless it is nil, an I/O error or an interruption.
 func asBadSegment(s *segment.Segment, err error) error {
-	if err == nil || errors.Is(err, errStopped) || isIOError(err) {
+	if err == nil || errors.Is(err, errStopped) || logview.Interrupted(err) || isIOError(err) {
 		return err
 	}
 	return &badSegment{s, err}
@@ -55,7 +56,7 @@ func (r *round) eachGood(s *segment.Segment, offset int64, fn func(h record.Head
 	err = s.Batches(offset, size, func(h record.Header, entry func() ([]byte, error)) error {
 		data, err := entry()
 		if err != nil {
-			if isIOError(err) {
+			if isIOError(err) || logview.Interrupted(err) {
 				return err
 			}
 			return nil

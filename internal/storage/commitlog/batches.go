@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"slices"
 
@@ -41,7 +42,9 @@ func (r *Reader) Batches(ctx context.Context, s Span) iter.Seq2[*Batch, error] {
 			if err == nil {
 				more, err = r.yieldSlice(b, yield)
 			}
-			if err != nil {
+			if errors.Is(err, ErrChanged) { // the read-ahead may have reached truncated batches after the span
+				more = true
+			} else if err != nil {
 				yield(nil, err)
 				return
 			}

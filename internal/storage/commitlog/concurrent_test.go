@@ -71,7 +71,7 @@ func change(l *Log, i int64) error {
 
 // readSomewhere reads from a place in the log, keeps the slice for a while, and looks up a time.
 func readSomewhere(l *Log, n int64) error {
-	start, end := l.StartOffset(), l.EndOffset()
+	generation, start, end := l.Generation(), l.StartOffset(), l.EndOffset()
 	if end <= start {
 		return nil
 	}
@@ -84,7 +84,11 @@ func readSomewhere(l *Log, n int64) error {
 		return fmt.Errorf("read: %w", err)
 	}
 	defer s.Release()
+	truncated := func(err error) bool { return errors.Is(err, ErrChanged) && l.Generation() != generation }
 	first, err := s.Bytes()
+	if truncated(err) {
+		return nil
+	}
 	if err != nil {
 		return fmt.Errorf("read bytes: %w", err)
 	}
@@ -98,7 +102,7 @@ func readSomewhere(l *Log, n int64) error {
 		return fmt.Errorf("max timestamp: %w", err)
 	}
 	again, err := s.Bytes()
-	if err != nil || !bytes.Equal(first, again) {
+	if !truncated(err) && (err != nil || !bytes.Equal(first, again)) {
 		return fmt.Errorf("the bytes of a slice in flight have changed (%v)", err)
 	}
 	return nil

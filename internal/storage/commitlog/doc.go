@@ -26,7 +26,7 @@
 //
 // A reader loads the current view, an immutable snapshot of the segment list and its bounds, and so never waits for an
 // append (view.go). A [Slice] holds a reference on its segment, so its bytes stay valid while segments are rolled,
-// truncated or deleted. A timestamp lookup picks a segment by binary search and lets that segment search its indexes
+// compacted or deleted. A timestamp lookup picks a segment by binary search and lets that segment search its indexes
 // (lookup.go). A caller that decodes the batches instead of sending them uses [Reader.Batches].
 //
 // # Remote storage

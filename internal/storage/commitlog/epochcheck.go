@@ -90,7 +90,7 @@ func (l *Log) correctEpochs(ctx context.Context, knownWrong bool) error {
 		}
 		spans, err := leaderepoch.FindWrong(ctx, held, l.Epochs(), knownWrong)
 		held.Release()
-		if err == nil {
+		if err = l.explain(held, err); err == nil {
 			err = l.adoptEpochs(viewOf(held), spans...)
 		}
 		if !errors.Is(err, ErrChanged) {

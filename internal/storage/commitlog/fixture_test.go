@@ -57,8 +57,9 @@ type row struct {
 
 // held is a slice in flight and the bytes it must give.
 type held struct {
-	slice Slice
-	want  []byte
+	slice     Slice
+	want      []byte
+	truncated bool // it must give ErrChanged instead
 }
 
 const testDir = "/data/t-0"
@@ -172,6 +173,7 @@ func (w *testLog) append(codec record.Codec, pid int64, rows []row) (AppendInfo,
 
 // truncated drops the batches from the one that holds an offset on.
 func (w *testLog) truncated(to int64) {
+	w.markTruncatedSlices()
 	if i, found := slices.BinarySearch(w.bases, to); !found && i > 0 && w.lastOffset(i-1) >= to {
 		to = w.bases[i-1]
 	}
@@ -312,8 +314,18 @@ func (w *testLog) keepSlice(offset int64) error {
 		return err
 	}
 	data, err := s.Bytes()
-	w.hold = append(w.hold, held{s, data})
+	w.hold = append(w.hold, held{slice: s, want: data})
 	return err
+}
+
+// markTruncatedSlices follows a truncation. The slices of segments that it has removed entirely stay readable.
+func (w *testLog) markTruncatedSlices() {
+	for i := range w.hold {
+		h, v := &w.hold[i], w.log.view.Load()
+		if s := h.slice; s.segment != nil && s.segment.LogName() == v.active().LogName() {
+			h.truncated = h.truncated || s.Pos+int64(s.SizeBytes) > v.endPos
+		}
+	}
 }
 
 // checkSlices reads the slices in flight again and releases them.
@@ -323,6 +335,12 @@ func (w *testLog) checkSlices() error {
 		h := &w.hold[i]
 		got, err := h.slice.Bytes()
 		h.slice.Release()
+		if h.truncated {
+			if !errors.Is(err, ErrChanged) {
+				return fmt.Errorf("truncated slice in flight: %v", err)
+			}
+			continue
+		}
 		if err != nil {
 			return fmt.Errorf("slice in flight: %w", err)
 		}

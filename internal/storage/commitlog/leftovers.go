@@ -133,7 +133,7 @@ func isLeftover(name string) bool {
 		strings.HasSuffix(name, segment.DeletedSuffix) || strings.HasSuffix(name, segment.SwapSuffix)
 }
 
-// isTemporary recognizes the unfinished copies that a truncation or recovery can leave.
+// isTemporary recognizes the unfinished copies that a crash can leave.
 func isTemporary(name string) bool {
 	_, kind, ok := layout.ParseFile(name)
 	return ok && kind == layout.Log+segment.TemporarySuffix ||

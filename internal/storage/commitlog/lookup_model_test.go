@@ -273,6 +273,7 @@ func (m *lookupModel) truncate() {
 		}
 	}
 	must.Succeed(m.t, m.truncateTo(offset))
+	m.markTruncatedSlices()
 	must.Succeed(m.t, m.checkSlices())
 	m.did("truncate to %d, held %v", offset, held)
 }

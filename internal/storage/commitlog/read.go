@@ -43,7 +43,7 @@ type ReadOptions struct {
 }
 
 // Slice is a byte range in a segment. It starts with a batch, and its last batch may be incomplete. It stays valid
-// until Release, whatever happens to the log.
+// until Release, unless a truncation removes a part of it. Reading it then returns [ErrChanged].
 type Slice struct {
 	File        vfs.File // nil if SizeBytes is 0; read only below Pos + SizeBytes
 	Pos         int64
@@ -177,7 +177,7 @@ func (p *readPart) fill(out *Slice, s *segment.Segment, o ReadOptions) (err erro
 	case s.Crowded():
 		return p.copyOut(out, s, o.MinOneBatch)
 	default:
-		if out.File, err = s.Pin(); err != nil {
+		if out.File, err = s.PinUpTo(p.first.Pos + p.size); err != nil {
 			return err
 		}
 		out.segment = s

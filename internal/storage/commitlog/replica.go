@@ -104,9 +104,12 @@ func (l *Log) storeReplicated(w *pendingWrite) error {
 
 // TruncateReplica is like [Log.TruncateTo], but leaves no gap if offset is inside a batch or a corrupt range: the log
 // then ends where that began. If keep is set or the bytes may be corrupt, it first copies the bytes to cut-* files, and
-// changes nothing if that fails.
+// changes nothing if that fails. After [ErrDiskFull], the caller should retry.
 func (l *Log) TruncateReplica(offset int64, keep bool) error {
 	offset, err := l.prepareTruncation(offset, keep || l.corruptFrom(offset))
+	if IsFull(err) {
+		return l.failUnlessFull("truncate "+l.name, err)
+	}
 	if err != nil {
 		return fmt.Errorf("truncate log %s: %w", l.name, err)
 	}

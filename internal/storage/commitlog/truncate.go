@@ -9,7 +9,7 @@ import (
 )
 
 // TruncateTo removes the records from offset on, for a follower that has diverged from its leader. It never raises the
-// log end offset. Slices that are in use remain valid.
+// log end offset. It truncates in place, so a [Slice] that includes such records becomes unreadable.
 //
 // If a tiered log keeps no local segment, it ends at its log start offset, because it has no producer state for offset.
 // The leader then makes it restore that state from remote storage. Kafka instead raises the log start offset to offset
@@ -112,7 +112,7 @@ func (l *Log) truncateTo(offset int64, drop dropFunc) error {
 		return err
 	}
 	// Publish the shorter [logView] before calling Shared; see acquire. Readers of an older view then start over, and
-	// readers of the new view see only bytes that stay. If a reader holds the segment, it keeps the old file.
+	// readers of the new view see only bytes that stay.
 	l.truncateMu.Lock()
 	defer l.truncateMu.Unlock()
 	next := logView{segments: v.segments[: keep+1 : keep+1], start: v.start, end: offset, endPos: pos,
@@ -121,17 +121,19 @@ func (l *Log) truncateTo(offset int64, drop dropFunc) error {
 	if err := l.dropFromEnd(v.segments[keep+1:], drop); err != nil {
 		return err
 	}
+	active := last
 	if last.Shared() {
-		fresh, err := last.Replace(offset, pos)
-		if err != nil {
-			return err
-		}
-		replaced := logView{segments: slices.Clone(next.segments), start: v.start, end: offset, endPos: pos,
-			generation: next.generation + 1}
-		replaced.segments[keep], l.writer.active = fresh.Segment, fresh
-		l.view.Store(&replaced)
+		active = last.Replace(pos)
+	}
+	l.writer.active, err = active.Truncate(offset, pos)
+	if active != last { // even after an error, or the readers of the replaced segment would start over forever
+		l.publish(func(v *logView) {
+			v.segments = append(v.segments[:keep:keep], active)
+			v.generation++
+		})
 		last.Release()
-	} else if l.writer.active, err = last.Truncate(offset, pos); err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	return l.afterTruncation(offset)

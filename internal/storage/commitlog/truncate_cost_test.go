@@ -8,6 +8,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/harness/must"
+	"tidemark/vfs/faultfs"
 )
 
 // appendLarge appends batches of 512 KiB up to the offset end. The high watermark stays two batches behind.
@@ -78,6 +79,33 @@ func TestTruncationDiscardsLaterSavepoints(t *testing.T) {
 		must.Succeed(t, w.log.TruncateTo(17))
 		if e, known := w.log.Producer(5); known {
 			t.Errorf("a truncated producer is back: %+v", e)
+		}
+	}
+}
+
+// The log has a producer snapshot shortly before its end, so that only the work on the segment is counted.
+func TestTruncationCostsTheSameForAnySegmentSize(t *testing.T) {
+	for _, reader := range []bool{false, true} {
+		cost := func(batches int) (reads, writes int) {
+			w := emptyReplica(t)
+			w.buildIndexes = func(func()) {}
+			appendValues(t, w, batches, 70<<10)
+			must.Succeed(t, w.close())
+			calls := w.startCounting(t)
+			if appendValues(t, w, 3, 10); reader {
+				must.Succeed(t, w.keepSlice(0))
+			}
+			clear(calls)
+			must.Succeed(t, w.log.TruncateReplica(int64(batches+1), false))
+			appendValues(t, w, 1, 10)
+			reads, writes = calls[faultfs.ReadAt], calls[faultfs.WriteAt]
+			must.Succeed(t, w.checkSlices())
+			return reads, writes
+		}
+		reads, writes := cost(20)
+		if moreReads, moreWrites := cost(60); moreReads != reads || moreWrites != writes {
+			t.Errorf("reader %t: %d reads and %d writes, but %d and %d in a larger segment",
+				reader, reads, writes, moreReads, moreWrites)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"errors"
+	"maps"
 	"strings"
 	"syscall"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"tidemark/internal/storage/logview"
 	"tidemark/record"
 	"tidemark/test/harness/must"
+	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
 
@@ -115,4 +117,54 @@ func TestFailedFullTruncationKeepsTheListedSegmentsReferenced(t *testing.T) {
 	}
 	held.Release()
 	must.Succeed(t, r.log.Abandon())
+}
+
+// The second truncation finds no reader on the segment that the first one has published.
+func TestSliceIsReadableUntilItsOwnBytesAreTruncated(t *testing.T) {
+	r := newReplica(t, 15)
+	s := must.Value(r.log.Read(12, ReadOptions{MaxBytes: 1000, UpTo: 14}))
+	defer s.Release()
+	want := string(must.Value(s.Bytes()))
+	must.Succeed(t, r.log.TruncateTo(14), r.fetchTo(15))
+	if got, err := s.Bytes(); string(got) != want {
+		t.Errorf("after a truncation of later records: %d bytes, %v", len(got), err)
+	}
+	must.Succeed(t, r.log.TruncateTo(13), r.fetchTo(15))
+	if _, err := s.Bytes(); !errors.Is(err, ErrChanged) {
+		t.Errorf("after a truncation of its last record: %v", err)
+	}
+}
+
+func TestTruncatedSliceLosesItsDescriptor(t *testing.T) {
+	l := must.Value(Open(Options{FS: vfs.OS(), Dir: t.TempDir(), Topic: "t", Config: smallConfig()}))
+	defer l.Close()
+	must.Succeed(t, l.Replicate(append(leaderBatch(t, 0), leaderBatch(t, 1)...), 0, 0))
+	s := must.Value(l.Read(0, ReadOptions{MaxBytes: 1000, UpTo: 1}))
+	defer s.Release()
+	for _, end := range []int64{1, 0} {
+		must.Succeed(t, l.TruncateTo(end))
+		if _, ok := s.File.Fd(); ok != (end == 1) {
+			t.Errorf("at the log end offset %d, Fd returns %t", end, ok)
+		}
+	}
+}
+
+func TestCutFileOnAFullDiskIsRemovedAndRetried(t *testing.T) {
+	for _, failing := range []faultfs.Op{faultfs.WriteAt, faultfs.Sync, faultfs.Rename} {
+		r := stoppedReplica(t).opened()
+		before := files(t, r.mem, testDir)
+		r.inject = func(op faultfs.Op, _ string) error {
+			if op == failing {
+				return syscall.ENOSPC
+			}
+			return nil
+		}
+		if err := r.log.TruncateReplica(13, true); !errors.Is(err, ErrDiskFull) {
+			t.Errorf("%s: %v", failing, err)
+		}
+		if r.inject = nil; !maps.Equal(before, files(t, r.mem, testDir)) {
+			t.Errorf("%s: the files have changed", failing)
+		}
+		must.Succeed(t, r.log.TruncateReplica(13, true))
+	}
 }

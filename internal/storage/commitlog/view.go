@@ -61,7 +61,7 @@ var errGone = errors.New("segment is gone")
 
 // acquire takes a reference on a segment of view v. It returns false if the segment is gone or the view is out of date.
 //
-// The order matters. A truncation first publishes its view and then truncates the file in place if no reader holds it.
+// The order matters. A truncation first publishes its view and then replaces the segment if a reader holds it.
 // A reader first takes its reference and then checks the view, so at least one of the two sees the other. Without the
 // check, the reader would scan up to an end that no longer exists and record the missing bytes as corruption.
 func (r *Reader) acquire(v *logView, s *segment.Segment) bool {

@@ -1,8 +1,6 @@
 package logview
 
 import (
-	"errors"
-
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/producerstate"
@@ -11,7 +9,7 @@ import (
 
 // ErrChanged means that retention, a truncation or another edit has changed the segments that a job has read. The log
 // is left as it was, and the job starts over with a new snapshot.
-var ErrChanged = errors.New("the segments changed in the meantime")
+var ErrChanged = segment.ErrChanged
 
 // Edit replaces segments of a log.
 type Edit struct {

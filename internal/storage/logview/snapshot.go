@@ -31,8 +31,8 @@ var (
 func At(offset int64) Range { return Range{offset, offset + 1} }
 
 // Snapshot lists the local segments and the offsets of a log. Only the files of its referenced segments may be read.
-// Their batches stay unchanged whatever happens to the log. A reference keeps retention from freeing the space, and
-// makes a truncation copy the segment, so a job should hold few references and release them early.
+// A read returns the batches of the snapshot whatever happens to the log, or [ErrChanged] after a truncation. A
+// reference keeps retention from freeing the space, so a job should hold few references and release them early.
 type Snapshot struct {
 	Segments []*segment.Segment // oldest first; the last one is active. The slice must not be modified.
 

@@ -93,11 +93,6 @@ func writeSynced(fsys vfs.FS, name string, fill func(vfs.File) error) error {
 	return errors.Join(err, out.Close())
 }
 
-// copyLog copies the bytes [from, to) of the log into a new file, and syncs it.
-func (s *Segment) copyLog(name string, from, to int64) error {
-	return writeSynced(s.env.Files.FS(), name, func(out vfs.File) error { return CopyRange(out, s.Log(), from, to) })
-}
-
 // countingReader adds the bytes that it reads to a total.
 type countingReader struct {
 	in    io.ReaderAt

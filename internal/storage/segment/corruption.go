@@ -93,7 +93,7 @@ func (s *Segment) recordCorruption(d Corruption) {
 			f.count++
 		}
 	})
-	if !added || s.isReplaced() { // a replaced file is no longer a part of the log
+	if !added || s.isReplaced() { // a replaced segment is no longer a part of the log
 		return
 	}
 	s.backend.noteCorruption(found.corruption)

@@ -37,10 +37,11 @@ func SaveCutFile(fsys vfs.FS, log io.ReaderAt, name string, from, to int64) (kep
 		kept = fmt.Sprintf("%s.%d", name, i)
 	}
 	fill := func(out vfs.File) error { return copySparse(out, log, from, to) }
-	if err := writeSynced(fsys, kept+TemporarySuffix, fill); err != nil {
-		return "", err
+	if err = writeSynced(fsys, kept+TemporarySuffix, fill); err == nil {
+		err = fsys.Rename(kept+TemporarySuffix, kept)
 	}
-	if err := fsys.Rename(kept+TemporarySuffix, kept); err != nil {
+	if err != nil {
+		_ = fsys.Remove(kept + TemporarySuffix) // if this fails too, the next startup removes the file
 		return "", err
 	}
 	return kept, fsys.SyncDir(filepath.Dir(kept))

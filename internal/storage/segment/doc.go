@@ -32,7 +32,7 @@
 // it may read, so it never sees half a write.
 //
 // The log's list of segments holds one reference, and a reader takes another with Acquire. The files of a deleted
-// segment are removed when the last reference is released, and a referenced segment is truncated by copying it.
+// segment are removed when the last reference is released. For a truncation, see [Segment.Replace].
 //
 // # Checks
 //

@@ -51,7 +51,7 @@ func changes(t *testing.T) map[string]change {
 		"append":   {d, true, inPlace(write, abort)},
 		"finish":   {d, true, inPlace(write, (*Segment).Flush, finish)},
 		"truncate": {d, false, inPlace(check, func(s *Segment) error { return keepWriter(s.Truncate(106, 600)) })},
-		"replace":  {d, true, func(s *Segment) (*Segment, error) { return segmentOf(s.Replace(106, 600)) }},
+		"replace":  {d, true, func(s *Segment) (*Segment, error) { return segmentOf(s.Replace(600).Truncate(106, 600)) }},
 		"cut": {d.with(t, layout.Log, addZeros(9)), false,
 			inPlace(func(s *Segment) error { return s.TruncateTail(sizeOf(t, d.open())) })},
 		"recover": {d.with(t, layout.Log, shorten(1000)), false, inPlace(func(s *Segment) error {

@@ -29,24 +29,13 @@ const (
 type fileSet struct {
 	log *filecache.File
 	indexSet
-	suffix string // appended to the file names, such as DeletedSuffix
-	status fileStatus
+	suffix    string     // appended to the file names, such as DeletedSuffix
+	deleted   bool       // the last Release removes the files
+	successor *successor // nil until [Segment.Replace]
 	// generation changes when the log is truncated in place. It is also the cache key of the [timeSteps].
 	generation uint64
 	modifiedNs int64 // cached by [Segment.Stat]; 0 if unknown
 }
-
-type fileStatus uint8
-
-const (
-	live    fileStatus = iota
-	deleted            // the last Release removes the files
-	// replaced follows [Segment.Replace]. The .log file is unlinked and stays pinned for the remaining readers, and the
-	// indexes belong to the new segment.
-	replaced
-)
-
-func (s *Segment) isReplaced() bool { return s.current.load().status == replaced }
 
 // fileKinds lists the files of a segment in the order in which Kafka renames them.
 var fileKinds = [...]string{layout.Log, layout.OffsetIndex, layout.TimeIndex, layout.TxnIndex}
@@ -97,8 +86,7 @@ func (s localSegment) addHandles(f *fileSet) {
 	f.txns = index.OpenTxnIndex(s.indexOptions(s.pathWith(layout.TxnIndex, f.suffix), f.has(HasTxn)))
 }
 
-// CloseFiles gives the descriptors back to the file cache. The next use opens the files again. The segment must not
-// have been replaced.
+// CloseFiles gives the descriptors back to the file cache. The next use opens the files again.
 func (s *Segment) CloseFiles() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -108,11 +96,8 @@ func (s *Segment) CloseFiles() error {
 func (s *Segment) closeFilesLocked() error {
 	s.summary.closeFile()
 	f := s.current.load()
-	if f.log == nil {
+	if f.log == nil || f.successor != nil {
 		return nil
-	}
-	if s.isReplaced() {
-		f.log.Release()
 	}
 	return errors.Join(f.log.Close(), f.offsets.Close(), f.times.Close(), f.txns.Close())
 }

@@ -120,7 +120,4 @@ func TestCopiesAreDurableWithoutAFlush(t *testing.T) {
 	wantKept("cut", log[200:600])
 	must.Succeed(t, errors.Join(s.CopyPart(Part{Base: 102, Pos: 200, End: 400}), d.SyncDir("/d")))
 	wantKept(layout.FileName(102, layout.Log+CleanedSuffix), log[200:400])
-	_, err = segmentOf(s.Replace(104, 400))
-	must.Succeed(t, errors.Join(err, d.SyncDir("/d")))
-	wantKept(layout.FileName(100, layout.Log), log[:400])
 }

@@ -94,7 +94,7 @@ func TestLateRebuildLeavesTheDirectoryAlone(t *testing.T) {
 	for name, leave := range map[string]func(*Segment){
 		"closed":   (*Segment).ReleaseNames,
 		"deleted":  func(s *Segment) { must.Succeed(t, s.Delete()) },
-		"replaced": func(s *Segment) { must.Value(s.Replace(101, 300)) },
+		"replaced": func(s *Segment) { must.Value(s.Replace(300).Truncate(101, 300)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			var want map[string]string

@@ -73,7 +73,7 @@ var historySteps = map[string]func(*history){
 	"replace": func(h *history) {
 		h.forget(7)
 		var err error
-		h.s, err = segmentOf(h.s.Replace(h.next(), h.size()))
+		h.s, err = segmentOf(h.s.Replace(h.size()).Truncate(h.next(), h.size()))
 		must.Succeed(h.t, err)
 	},
 	"restart":      func(h *history) { h.restart() },

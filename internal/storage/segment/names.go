@@ -74,11 +74,3 @@ func (s *Segment) disownFiles() {
 		s.KeyIndexFile().removeLocked()
 	})
 }
-
-// passSummary gives the summary and its file to the segment that replaces s, and removes the key index.
-func (s *Segment) passSummary(to *Segment) {
-	s.names.release(func() {
-		s.summary.moveLocked(&to.summary)
-		s.KeyIndexFile().removeLocked()
-	})
-}

@@ -88,7 +88,7 @@ func (s *Segment) Delete() error {
 		return nil
 	}
 	f := s.files()
-	s.current.update(func(f *fileSet) { f.suffix, f.status = DeletedSuffix, deleted })
+	s.current.update(func(f *fileSet) { f.suffix, f.deleted = DeletedSuffix, true })
 	var errs []error
 	for i, h := range f.all() {
 		if err := h.Rename(s.pathWith(fileKinds[i], DeletedSuffix)); !errors.Is(err, fs.ErrNotExist) {
@@ -112,12 +112,12 @@ func (s *Segment) Evict(stop func() bool) {
 }
 
 // Deleted reports whether the files will be removed with the last reference.
-func (s *Segment) Deleted() bool { return s.current.load().status == deleted }
+func (s *Segment) Deleted() bool { return s.current.load().deleted }
 
 // Discard releases a new segment that never became part of a log, and removes its files.
 func (s *Segment) Discard() {
 	s.disownFiles()
-	s.current.update(func(f *fileSet) { f.status = deleted })
+	s.current.update(func(f *fileSet) { f.deleted = true })
 	s.Release()
 }
 

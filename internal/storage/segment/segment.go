@@ -129,7 +129,9 @@ func (s *Segment) Release() {
 	if err := s.closeFilesLocked(); err != nil {
 		s.env.Logger.Warn("cannot close the files of a segment", "segment", s.base, "error", err)
 	}
-	if f := s.current.load(); f.status == deleted {
+	if f := s.current.load(); f.successor != nil {
+		f.successor.segment.Release()
+	} else if f.deleted {
 		if err := removeFiles(s.env, s.base, f.suffix); err != nil {
 			s.env.Logger.Warn("cannot remove the files of a deleted segment; will retry at the next startup",
 				"segment", s.base, "error", err)

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
 )
 
 // Part is a piece of a segment's log that can be a segment of its own.
@@ -65,7 +66,8 @@ func (s *Segment) CopyPart(p Part) error {
 	if err != nil {
 		return err
 	}
-	if err = s.copyLog(name, p.Pos, p.End); err == nil {
+	err = writeSynced(fsys, name, func(out vfs.File) error { return CopyRange(out, s.Log(), p.Pos, p.End) })
+	if err == nil {
 		err = fsys.Chtimes(name, modified)
 	}
 	if err != nil {

@@ -2,15 +2,10 @@ package segment
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"os"
 
 	"tidemark/internal/storage/batchlog"
 )
-
-// errReplaced keeps the readers of a replaced segment from using or rebuilding the indexes of the new segment.
-var errReplaced = errors.New("the segment was replaced by a truncation")
 
 // TruncationPosition returns the position at which to truncate so that the log ends below offset. That is the start of
 // the first batch that reaches offset, the start of the corruption in which offset was lost, or else end.
@@ -34,16 +29,12 @@ func (s *Segment) TruncationPosition(offset, end int64) (int64, error) {
 }
 
 // Truncate truncates the log at pos, which [Segment.TruncationPosition] returned for offset, and makes the segment
-// active. It needs no free space. If a reader may still use the bytes after pos, call [Segment.Replace] instead.
+// active. It needs no free space, and rebuilds an index that turns out to be bad. If the segment has readers, truncate
+// the result of [Segment.Replace] instead.
 func (s *Segment) Truncate(offset, pos int64) (*Writer, error) {
 	s.checkMu.Lock()
 	defer s.checkMu.Unlock()
-	return s.continueAt(logEnd{pos, offset}, func() error { return s.TruncateTail(pos) })
-}
-
-// continueAt truncates the indexes, calls truncateLog, and makes the segment active. It rebuilds an index that turns
-// out to be bad. The caller holds checkMu, or is the segment's only user.
-func (s *Segment) continueAt(end logEnd, truncateLog func() error) (*Writer, error) {
+	end := logEnd{pos, offset}
 	defer s.flush.dirty.Store(true)
 	s.mu.Lock()
 	f, active := s.files(), s.isActive()
@@ -60,7 +51,7 @@ func (s *Segment) continueAt(end logEnd, truncateLog func() error) (*Writer, err
 	if err := cmp.Or(err, txnErr); err != nil {
 		return nil, fmt.Errorf("truncate segment %020d: %w", s.base, err)
 	}
-	if err := truncateLog(); err != nil {
+	if err := s.TruncateTail(pos); err != nil {
 		return nil, err
 	}
 	if s.limit.Store(0); problem == "" {
@@ -109,56 +100,4 @@ func (s *Segment) recomputeLargest(size int64) error {
 	defer s.mu.Unlock()
 	s.setLargest(largest)
 	return nil
-}
-
-// Replace truncates a segment that readers still hold. A fetch may be sending the bytes after pos, so they must not
-// change. Replace therefore copies the first pos bytes into a new file of the same name, and returns the writer of a
-// new segment. It does not wait for checks of the old one, which the caller releases.
-//
-// Readers keep the old .log file, but the indexes pass to the new segment. A lookup in the old segment may fail or be
-// wrong from now on, and must be repeated in the new one.
-func (s *Segment) Replace(offset, pos int64) (*Writer, error) {
-	s.summary.beginChange(s, pos)
-	fresh, err := s.handOver(pos)
-	if err != nil {
-		return nil, fmt.Errorf("truncate segment %020d: %w", s.base, err)
-	}
-	s.passSummary(fresh)
-	return fresh.continueAt(logEnd{pos, offset}, func() error {
-		fresh.dropCorruption(pos)
-		fresh.summary.truncate(fresh, pos)
-		return nil
-	})
-}
-
-// handOver puts a copy of the first size bytes in the place of the log. It returns a segment that has this copy, the
-// indexes and the results of all checks.
-func (s *Segment) handOver(size int64) (*Segment, error) {
-	name := s.LogName()
-	if err := s.copyLog(name+TemporarySuffix, 0, size); err != nil {
-		return nil, err
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	old := s.files()
-	if _, err := old.log.Acquire(); err != nil { // the file is about to be unlinked, so it could not be reopened
-		return nil, err
-	}
-	if err := s.env.Files.FS().Rename(name+TemporarySuffix, name); err != nil {
-		old.log.Release()
-		return nil, err
-	}
-	s.current.update(func(f *fileSet) {
-		s.backend.addHandles(f)
-		f.log, f.status = old.log, replaced
-		f.offsets.Retire(errReplaced)
-		f.times.Retire(errReplaced)
-		f.txns.Retire(errReplaced)
-	})
-	fresh := newSegment(s.env, s.base, s.cfg, fileSet{log: s.env.Files.File(name, os.O_RDWR), indexSet: old.indexSet})
-	fresh.names.setSuffix("")
-	fresh.size.Store(size)
-	fresh.tail.Store(s.tail.Load()) // until continueAt
-	fresh.content.value.Store(s.content.load())
-	return fresh, nil
 }

@@ -53,11 +53,9 @@ func eachTruncation(t *testing.T, test func(t *testing.T, truncate func(s *Segme
 				pos, err := s.TruncationPosition(offset, sizeOf(t, s))
 				must.Succeed(t, err)
 				if name == "Replace" {
-					s, err = segmentOf(s.Replace(offset, pos))
-				} else {
-					err = keepWriter(s.Truncate(offset, pos))
+					s = s.Replace(pos)
 				}
-				must.Succeed(t, err)
+				must.Succeed(t, keepWriter(s.Truncate(offset, pos)))
 				return s
 			})
 		})
@@ -110,8 +108,8 @@ func TestCorruptionAfterATruncationCountsAsNew(t *testing.T) {
 func TestReplacedSegmentLeavesItsSuccessorAlone(t *testing.T) {
 	old := unsealed(t, 20)
 	wantFound(t, old, 1010, 120)
-	before := content(t, old, layout.Log)
-	fresh, err := segmentOf(old.Replace(110, 1000))
+	before := content(t, old, layout.Log)[:1000]
+	fresh, err := segmentOf(old.Replace(1000).Truncate(110, 1000))
 	must.Succeed(t, err)
 	for i := range int64(20) {
 		add(t, fresh, sized(t, 110+i, 333, 2000+i))
@@ -121,6 +119,9 @@ func TestReplacedSegmentLeavesItsSuccessorAlone(t *testing.T) {
 	held := make([]byte, len(before))
 	if must.Succeed(t, readFull(old.Log(), held, 0)); !bytes.Equal(held, before) {
 		t.Error("the bytes of a reader changed")
+	}
+	if err := readFull(old.Log(), held, 1); !errors.Is(err, ErrChanged) {
+		t.Errorf("a read of one truncated byte: %v", err)
 	}
 	if err := recheck(old); !errors.Is(err, errReplaced) {
 		t.Errorf("recheck: %v", err)
@@ -204,7 +205,7 @@ func TestPreallocatedLogEndsWithItsLastBatch(t *testing.T) {
 func TestLateReaderOfAReplacedSegmentWritesNothing(t *testing.T) {
 	d := storedSegment(t, 4000)
 	old := d.open()
-	fresh, err := segmentOf(old.Replace(106, 12000))
+	fresh, err := segmentOf(old.Replace(12000).Truncate(106, 12000))
 	must.Succeed(t, errors.Join(err, fresh.Flush()))
 	d.inject = func(op faultfs.Op, name string) error {
 		if op.Mutates() && op != faultfs.Open {

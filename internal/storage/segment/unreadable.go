@@ -31,13 +31,17 @@ func isUnreadable(err error) bool {
 }
 
 // Log returns a reader of the .log file. It replaces the bytes of unreadable sectors, so that a scan finds corruption
-// there and can still read the batches on both sides.
+// there and can still read the batches on both sides. A read of truncated bytes returns [ErrChanged].
 func (s *Segment) Log() io.ReaderAt { return logReader{s} }
 
 type logReader struct{ s *Segment }
 
 func (r logReader) ReadAt(p []byte, pos int64) (int, error) {
-	return readFilling(r.s.files().log, p, pos, r.s.noteUnreadable)
+	n, err := readFilling(r.s.files().log, p, pos, r.s.noteUnreadable)
+	if r.s.truncatedBefore(pos + int64(len(p))) {
+		return 0, errReplaced
+	}
+	return n, err
 }
 
 // FillUnreadable is like [Segment.Log], for a .log file that is not open as a segment.

@@ -9,9 +9,8 @@ import (
 	"tidemark/internal/storage/index"
 )
 
-// Writer appends to the active segment. It comes from [Create], [Segment.Activate], [Segment.Truncate] or
-// [Segment.Replace], and is valid until [Writer.Finish] or the next truncation. Its own methods are not safe for
-// concurrent use.
+// Writer appends to the active segment. It comes from [Create], [Segment.Activate] or [Segment.Truncate], and is valid
+// until [Writer.Finish] or the next truncation. Its own methods are not safe for concurrent use.
 type Writer struct {
 	*Segment
 	firstTs      int64 // largest timestamp of the first batch, if firstTsKnown

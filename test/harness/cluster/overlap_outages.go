@@ -88,7 +88,7 @@ func (s *overlap) trap(n *Node) {
 	n.TrapDisk(func(op faultfs.Op, path string) bool {
 		mu.Lock()
 		defer mu.Unlock()
-		if dir == "" && (strings.Contains(path, "/cut-") || strings.HasSuffix(path, ".log.tmp")) {
+		if dir == "" && strings.Contains(path, "/cut-") {
 			dir = filepath.Dir(path)
 		}
 		if dir == "" || !s.traps.Load() || !strings.HasPrefix(path, dir) ||
