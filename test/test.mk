@@ -148,6 +148,7 @@ MUTATE = $(GO) run ./test/mutate -seed $(TIDEMARK_SEED) -sample $(SAMPLE) -group
 
 # The packages of the later commands are tested mostly through a higher package.
 part-mutants:
+	$(GO) run ./test/mutate -planted
 	$(MUTATE) \
 	  $(addprefix ./internal/storage/,segment commitlog logdir index summary checkpoint producerstate cleaner batchlog) \
 	  $(addprefix ./internal/storage/,filter legacyoffsets retentionwarn) \

@@ -52,7 +52,7 @@ type options struct {
 	report                    string
 	group, workers            int
 	minScore                  float64
-	list, verbose             bool
+	list, verbose, planted    bool
 }
 
 func main() {
@@ -95,6 +95,7 @@ func parseFlags(args []string) *options {
 	flags.IntVar(&o.workers, "workers", runtime.GOMAXPROCS(0), "the number of tests that run at a time")
 	flags.Float64Var(&o.minScore, "min", 0, "fail if the score is below this `percentage`")
 	flags.BoolVar(&o.list, "list", false, "print the selected mutants without running tests")
+	flags.BoolVar(&o.planted, "planted", false, "try the bugs of planted.go instead, and fail if one survives")
 	flags.BoolVar(&o.verbose, "v", false, "print the cost and the kills of each test")
 	_ = flags.Parse(args) // exits on an error
 	o.packages = flags.Args()
@@ -111,6 +112,9 @@ func (o *options) selects(m *mutant) bool {
 func run(ctx context.Context, o *options, out io.Writer) error {
 	if runtime.GOOS != "linux" {
 		return errors.New("limiting the time and memory of mutants needs Linux")
+	}
+	if o.planted {
+		return runPlanted(ctx, o, out)
 	}
 	if len(o.packages) == 0 || o.group < 1 || o.workers < 1 {
 		return errors.New("usage: mutate [flags] packages; -group and -workers must be positive")

@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/index"
 	"tidemark/record"
+	"tidemark/test/harness/leaks"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
@@ -60,6 +61,11 @@ func newTestLog(t testing.TB, cfg commitlog.Config) *testLog {
 	must.Succeed(t, w.mem.MkdirAll(testDir, 0o755))
 	must.Succeed(t, w.mem.SyncDir(testRoot))
 	must.Succeed(t, w.mem.SyncDir("/"))
+	t.Cleanup(func() {
+		if w.log != nil {
+			must.Succeed(t, leaks.Check(w.log))
+		}
+	})
 	return w
 }
 
@@ -97,7 +103,8 @@ func (w *testLog) reopen(clean bool) error {
 		if err := w.log.Close(); err != nil {
 			return err
 		}
-	} else if err := w.log.Abandon(); err != nil {
+	}
+	if err := leaks.Check(w.log); err != nil {
 		return err
 	}
 	w.clean, w.later = clean, nil

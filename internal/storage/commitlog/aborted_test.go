@@ -21,7 +21,7 @@ func TestAbortedRecordWhoseEntryCompactionDropped(t *testing.T) {
 		{false, false, false}, {false, true, true},
 	} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
-			w := newTestLog(smallConfig())
+			w := newTestLog(t, smallConfig())
 			if c.rolls {
 				w.cfg.CleanupPolicy |= CleanupCompact
 			}
@@ -76,7 +76,7 @@ func TestLongTransactionIsAbortedOnlyByItsMarker(t *testing.T) {
 func TestChangedFirstOffsetOfAnAbortIsRestored(t *testing.T) {
 	const firstOffsetByte = 34 + 17 // in the second entry
 	for _, rolls := range []bool{false, true} {
-		w := newTestLog(DefaultConfig())
+		w := newTestLog(t, DefaultConfig())
 		must.Succeed(t, w.open())
 		if must.Succeed(t, errors.Join(abortOne(w.log, 5, 0), abortOne(w.log, 5, 1))); rolls {
 			must.Succeed(t, w.log.Roll())
@@ -93,7 +93,7 @@ func TestChangedFirstOffsetOfAnAbortIsRestored(t *testing.T) {
 // An entry that ends too late would hide the producer's later transactions.
 func TestRaisedLastOffsetOfAnAbortIsDropped(t *testing.T) {
 	const lastOffsetByte = 24
-	w := newTestLog(DefaultConfig())
+	w := newTestLog(t, DefaultConfig())
 	must.Succeed(t, w.open())
 	must.Succeed(t, errors.Join(abortOne(w.log, 5, 0), w.log.Roll(), w.close(),
 		w.mem.FlipBit(segmentPath(0, layout.TxnIndex), lastOffsetByte, 3), w.open()))

@@ -17,7 +17,7 @@ import (
 func TestWrongBaseOffsetCostsOneBatch(t *testing.T) {
 	const batches = 10
 	for _, interval := range []int32{150, 4096} {
-		w := newTestLog(smallConfig())
+		w := newTestLog(t, smallConfig())
 		w.cfg.IndexIntervalBytes = interval
 		must.Succeed(t, w.open())
 		for range batches {

@@ -51,7 +51,7 @@ type replicaLog struct {
 func newReplica(t *testing.T, end int64) *replicaLog { return newReplicaOf(t, leaderBatch, end) }
 
 func newReplicaOf(t *testing.T, leader func(testing.TB, int64) []byte, end int64) *replicaLog {
-	r := (&replicaLog{testLog: newTestLog(smallConfig()), leader: leader}).clone(t)
+	r := (&replicaLog{testLog: newTestLog(t, smallConfig()), leader: leader}).clone(t)
 	r.replicated = true
 	must.Succeed(t, r.open())
 	must.Succeed(t, r.fetchTo(end))
@@ -69,6 +69,7 @@ func stoppedReplica(t *testing.T) *replicaLog {
 func (r *replicaLog) clone(t *testing.T) *replicaLog {
 	c := r.afterPowerLoss(1, 1)
 	c.t, c.clean = t, r.clean
+	c.checkLeaksAfter(t)
 	return c
 }
 

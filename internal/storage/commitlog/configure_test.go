@@ -14,7 +14,7 @@ import (
 
 // TestProducerSettingsChange: they hold for the next append, and for the next look for producers to forget.
 func TestProducerSettingsChange(t *testing.T) {
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	must.Succeed(t, w.open())
 	transactional := func(pid int64) []byte {
 		o := record.DefaultBuilderOptions()
@@ -58,7 +58,7 @@ func TestProducerSettingsChange(t *testing.T) {
 // TestProducerSettingsChangeBesideReads is for the race detector: a fetch that rebuilds a transaction index replays the
 // producer state and reads the current settings.
 func TestProducerSettingsChangeBesideReads(t *testing.T) {
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	must.Succeed(t, w.open())
 	must.Succeed(t, abortOne(w.log, 5, 0))
 	must.Succeed(t, w.log.Roll())

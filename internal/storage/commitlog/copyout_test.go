@@ -17,7 +17,7 @@ import (
 // TestReadWhileCrowded reads while nearly as many files are in use as may be open: the reader gets the same first
 // bytes, and keeps no file open.
 func TestReadWhileCrowded(t *testing.T) {
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	must.Succeed(t, w.open())
 	for i := range int64(4) {
 		_, err := w.append(record.None, -1, []row{{ts: i, value: strings.Repeat("v", 200)}})
@@ -55,7 +55,7 @@ func TestReadWhileCrowded(t *testing.T) {
 
 // TestNoDescriptorIsNoFailure: an append for which no file can be opened is rejected, and the next one is taken.
 func TestNoDescriptorIsNoFailure(t *testing.T) {
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	none := false
 	w.fs = faultfs.Wrap(w.mem, faultfs.Func(func(op faultfs.Op, name string) error {
 		if none && op == faultfs.Open {

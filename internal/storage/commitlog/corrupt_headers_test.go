@@ -23,7 +23,7 @@ const leaderEpochByte, producerIDByte = 15, 50
 func logWithEpochs(t *testing.T, epochs ...int32) (w *testLog, batches [][]byte) {
 	cfg := DefaultConfig()
 	cfg.SegmentIndexBytes = 240
-	w = newTestLog(cfg)
+	w = newTestLog(t, cfg)
 	w.replicated = true
 	must.Succeed(t, w.open())
 	for i, epoch := range epochs {

@@ -65,7 +65,7 @@ func TestTimeEntryMovedAmongEqualTimestamps(t *testing.T) {
 }
 
 func TestReadCommittedWaitsForACorruptMarker(t *testing.T) {
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	w.replicated = true
 	must.Succeed(t, w.open())
 	must.Succeed(t, abortOne(w.log, 5, 0))

@@ -20,7 +20,7 @@ import (
 // is given out twice, all other records are served, and Kafka's recovery would leave them.
 func TestCorruptionAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		m := &corruptionModel{testLog: newTestLog(smallConfig()), bad: make(map[int64]bool)}
+		m := &corruptionModel{testLog: newTestLog(t, smallConfig()), bad: make(map[int64]bool)}
 		m.cfg.SegmentBytes = rapid.Int32Range(200, 2000).Draw(t, "segment.bytes")
 		m.cfg.FlushMessages = rapid.SampledFrom([]int64{1, 3, 1 << 62}).Draw(t, "flush.messages")
 		must := func(err error) {

@@ -95,7 +95,7 @@ func TestKafkaKeepsWhatFollowsCorruption(t *testing.T) {
 		"everywhere":                      {3, 6, []int64{0, 2, 3, 5}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newTestLog(smallConfig())
+			w := newTestLog(t, smallConfig())
 			must.Succeed(t, w.open())
 			for i := range int64(6) {
 				if i > 0 && i%c.rolls == 0 {
@@ -176,7 +176,7 @@ func TestCorruptionFoundWhileRunning(t *testing.T) {
 	for name, find := range finders {
 		for _, point := range []int64{0, 6} {
 			t.Run(fmt.Sprint(name, point), func(t *testing.T) {
-				w := newTestLog(smallConfig())
+				w := newTestLog(t, smallConfig())
 				must.Succeed(t, w.open())
 				for range 6 {
 					appendOne(t, w, "v")
@@ -244,7 +244,7 @@ func TestCleanEndStays(t *testing.T) {
 		}
 		for _, witness := range witnesses {
 			t.Run(name+", by "+witness, func(t *testing.T) {
-				w := newTestLog(smallConfig())
+				w := newTestLog(t, smallConfig())
 				must.Succeed(t, w.open())
 				for range 6 {
 					appendOne(t, w, "v")

@@ -43,7 +43,7 @@ func (d *fullDisk) met() bool { return d.calls >= d.n }
 // intact after a clean shutdown and after a kill.
 func TestFullDisk(t *testing.T) {
 	for n := 1; ; n++ {
-		w := newTestLog(smallConfig())
+		w := newTestLog(t, smallConfig())
 		disk := &fullDisk{mem: w.mem, room: true}
 		w.fs = faultfs.Wrap(w.mem, disk)
 		must.Succeed(t, w.open())
@@ -130,7 +130,7 @@ func checkAfterFull(t *testing.T, w *testLog, n int) {
 // TestFailedRollLeavesNoSegment has room for the .log file of a new segment, but not for its index. A smaller batch
 // then fits into the old segment, and takes the offset in the name of that file.
 func TestFailedRollLeavesNoSegment(t *testing.T) {
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	disk := &fullDisk{mem: w.mem, room: true}
 	w.fs = faultfs.Wrap(w.mem, disk)
 	must.Succeed(t, w.open())
@@ -154,7 +154,7 @@ func TestFailedRollLeavesNoSegment(t *testing.T) {
 // TestFullDiskKeepsAborts aborts a transaction while there is no space for its index entry. Readers must still see the
 // abort, and the entry must reach the index later.
 func TestFullDiskKeepsAborts(t *testing.T) {
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	full := false
 	w.fs = faultfs.Wrap(w.mem, faultfs.Func(func(op faultfs.Op, name string) error {
 		if full && op == faultfs.WriteAt && strings.HasSuffix(name, ".txnindex") {

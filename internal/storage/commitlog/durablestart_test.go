@@ -12,7 +12,7 @@ import (
 
 // unflushedReplica returns a replica with 30 records in several segments.
 func unflushedReplica(t *testing.T) *testLog {
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	w.replicated = true
 	must.Succeed(t, w.open())
 	for range 30 {
@@ -77,7 +77,7 @@ func TestFlushStartWritesEpochsThatDidNotFitOnTheDisk(t *testing.T) {
 }
 
 func TestCompletedFutureKeepsItsStartAfterPowerLoss(t *testing.T) {
-	original, future := unflushedReplica(t), newTestLog(smallConfig())
+	original, future := unflushedReplica(t), newTestLog(t, smallConfig())
 	must.Succeed(t, original.log.SetStartOffset(3))
 	must.Succeed(t, future.open())
 	must.Succeed(t, future.log.CompleteFuture(original.log))

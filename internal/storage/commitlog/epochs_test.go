@@ -33,7 +33,7 @@ func TestDeferredEpochs(t *testing.T) {
 		"flush of the epochs":     {2, (*Log).FlushEpochs, noted},
 		"close":                   {2, (*Log).CloseUnsynced, noted},
 	} {
-		w := newTestLog(smallConfig())
+		w := newTestLog(t, smallConfig())
 		expect := func(when, want string) {
 			got, err := vfs.ReadFile(w.mem, testDir+"/"+checkpoint.LeaderEpochFile)
 			if err != nil || string(got) != want {

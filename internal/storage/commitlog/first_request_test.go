@@ -20,7 +20,7 @@ import (
 func lateLog(t *testing.T, n int64) *testLog {
 	cfg := DefaultConfig()
 	cfg.SegmentIndexBytes, cfg.SegmentMs = 24_000, 1<<60
-	w := newTestLog(cfg)
+	w := newTestLog(t, cfg)
 	w.buildIndexes = func(task func()) { w.later = append(w.later, task) }
 	must.Succeed(t, w.open())
 	for group := range 2 * n {

@@ -17,6 +17,7 @@ import (
 	"tidemark/internal/storage/keyindexer"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/harness/leaks"
 	"tidemark/vfs"
 )
 
@@ -64,9 +65,30 @@ type held struct {
 
 const testDir = "/data/t-0"
 
-func newTestLog(cfg Config) *testLog {
+// cleanupT is a test, or a case of a property test.
+type cleanupT interface {
+	Cleanup(func())
+	Error(args ...any)
+}
+
+// checkLeaksAfter fails the test if it leaves a reference on a segment, other than those of keepSlice.
+func (w *testLog) checkLeaksAfter(t cleanupT) {
+	t.Cleanup(func() {
+		for i := range w.hold {
+			w.hold[i].slice.Release()
+		}
+		if w.log != nil {
+			if err := leaks.Check(w.log); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+}
+
+func newTestLog(t cleanupT, cfg Config) *testLog {
 	w := &testLog{mem: vfs.NewMem(), cfg: cfg, nowMs: 1_700_000_000_000, stepsMinBytes: 1, seq: make(map[int64]int32)}
 	w.fs = w.mem
+	w.checkLeaksAfter(t)
 	w.mem.SetClock(w.clock)
 	_ = w.mem.MkdirAll(testDir, 0o755)
 	_ = w.mem.SyncDir("/data")
@@ -98,6 +120,11 @@ func smallConfig() Config {
 }
 
 func (w *testLog) open() error {
+	if w.log != nil && w.log.closed() && len(w.hold) == 0 {
+		if err := leaks.Check(w.log); err != nil {
+			return err
+		}
+	}
 	syncAll, err := w.syncAll()
 	if err != nil {
 		return err

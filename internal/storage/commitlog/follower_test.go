@@ -19,7 +19,7 @@ func fetched(offset, ts int64, epoch int32) []byte {
 
 // TestFollowerTakesWholeBatches gives a follower what fetches end with: a batch that was truncated anywhere.
 func TestFollowerTakesWholeBatches(t *testing.T) {
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	must.Succeed(t, w.open())
 	next := fetched(1, t0, 2)
 	for _, cut := range []int{1, 11, 12, 16, 17, record.HeaderSize, len(next) - 1} {
@@ -44,7 +44,7 @@ func TestFollowerTakesWholeBatches(t *testing.T) {
 
 // TestFollowerLeavesOutLaterEpochs fetches from a leader that lost its leadership while it responded.
 func TestFollowerLeavesOutLaterEpochs(t *testing.T) {
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	must.Succeed(t, w.open())
 	var answer []byte
 	for i, epoch := range []int32{3, 3, 4, 3} {
@@ -72,7 +72,7 @@ func TestAgeCountsFromTheFirstBatch(t *testing.T) {
 	cfg := smallConfig()
 	cfg.SegmentMs = 100
 	for _, restart := range []bool{false, true} {
-		w := newTestLog(cfg)
+		w := newTestLog(t, cfg)
 		must.Succeed(t, w.open())
 		_, err := w.log.AppendAsFollower(append(fetched(0, t0, 0), fetched(1, t0+90, 0)...))
 		must.Succeed(t, err)

@@ -35,7 +35,7 @@ type commitModel struct {
 }
 
 func newCommitModel(t *testing.T, seed uint64, flushMessages int64) *commitModel {
-	m := &commitModel{testLog: newTestLog(smallConfig()), t: t, rng: rand.New(rand.NewPCG(seed, 0))}
+	m := &commitModel{testLog: newTestLog(t, smallConfig()), t: t, rng: rand.New(rand.NewPCG(seed, 0))}
 	m.cfg.FlushMessages, m.cfg.SegmentBytes = flushMessages, 4000
 	m.flushSlots, m.replicated, m.fs = make(chan struct{}, 1), seed%2 == 1, faultfs.Wrap(m.mem, m)
 	m.launch()

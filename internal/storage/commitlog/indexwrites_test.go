@@ -10,7 +10,7 @@ import (
 )
 
 func TestCatchUpAndRecoveryWriteEachIndexOnce(t *testing.T) {
-	w, writes := newTestLog(smallConfig()), 0
+	w, writes := newTestLog(t, smallConfig()), 0
 	w.cfg.SegmentBytes, w.cfg.SegmentIndexBytes, w.cfg.IndexIntervalBytes = 1<<20, 4096, 1
 	w.fs = faultfs.Wrap(w.mem, faultfs.Func(func(op faultfs.Op, name string) error {
 		if op == faultfs.WriteAt && strings.HasSuffix(name, "index") {
@@ -45,7 +45,7 @@ func (w *testLog) nextFetch(count int, stepMs int64) (batches []byte) {
 
 func TestIndexFillsUpWithinOneFetch(t *testing.T) {
 	for stepMs := range int64(2) { // with equal timestamps, only the offset index fills up
-		w := newTestLog(smallConfig())
+		w := newTestLog(t, smallConfig())
 		w.cfg.SegmentBytes, w.cfg.IndexIntervalBytes = 1<<20, 1
 		must.Succeed(t, w.open())
 		for i := range int64(3) {

@@ -16,7 +16,7 @@ import (
 // without preallocated space after it. Once repaired and copied back, the batch must be served again.
 func TestCutBytesAreIntact(t *testing.T) {
 	for _, zeros := range []int64{0, 1 << 20} {
-		w := newTestLog(smallConfig())
+		w := newTestLog(t, smallConfig())
 		must.Succeed(t, w.open())
 		for i := range int64(3) {
 			_, err := w.append(record.None, -1, []row{{ts: t0 + i, value: "v"}})
@@ -66,7 +66,7 @@ func keptBytes(t *testing.T, w *testLog) string {
 // TestBytesAreKeptOnce has a crash between keeping bytes and truncating them: the next startup finds them kept. Half a
 // copy goes.
 func TestBytesAreKeptOnce(t *testing.T) {
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	must.Succeed(t, w.open())
 	_, err := w.append(record.None, -1, []row{{ts: t0, value: "v"}})
 	must.Succeed(t, err)
@@ -95,7 +95,7 @@ func TestBytesAreKeptOnce(t *testing.T) {
 // TestEmptiedLogHasItsIndexes lets retention empty a log. A clean shutdown leaves the index files that Kafka leaves,
 // for a start that misses one complains and reads the log.
 func TestEmptiedLogHasItsIndexes(t *testing.T) {
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	w.cfg.RetentionMs = 60000
 	must.Succeed(t, w.open())
 	_, err := w.append(record.None, -1, []row{{ts: t0 - 600000}})

@@ -39,7 +39,7 @@ func keyedBatch(offset int64, prefix string, valueBytes int) []byte {
 func newKeyedLog(t *testing.T) *keyedLog {
 	cfg := DefaultConfig()
 	cfg.KeyIndex, cfg.RetentionMs = true, -1
-	w := &keyedLog{testLog: newTestLog(cfg), t: t}
+	w := &keyedLog{testLog: newTestLog(t, cfg), t: t}
 	must.Succeed(t, w.open())
 	w.fillTo(310, "a")
 	return w

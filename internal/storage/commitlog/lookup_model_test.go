@@ -119,7 +119,7 @@ func eachLookupModel(t *testing.T, few, many int, test func(*lookupModel)) {
 				cfg.MessageTimestampType = record.LogAppendTime
 			}
 			m := &lookupModel{
-				testLog: newTestLog(cfg), t: t, rng: rng, traffic: newTraffic(rng), histories: histories{},
+				testLog: newTestLog(t, cfg), t: t, rng: rng, traffic: newTraffic(rng), histories: histories{},
 				burstBytes: pick(rng, 60<<10, 600<<10, 3<<20), summaries: make(map[int64][]byte),
 			}
 			m.stepsMinBytes = pick[int32](rng, 0, 1)

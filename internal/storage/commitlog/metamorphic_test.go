@@ -18,7 +18,7 @@ import (
 // each: what is read, and every timestamp lookup.
 func TestAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := newTestLog(drawConfig(t))
+		w := newTestLog(t, drawConfig(t))
 		w.stepsMinBytes = rapid.SampledFrom([]int32{1, 0}).Draw(t, "marked")
 		check := func(err error) {
 			if err != nil {

@@ -30,7 +30,7 @@ func unsealedLogs(t *testing.T) map[string]*testLog {
 	} {
 		cfg := smallConfig()
 		cfg.IndexIntervalBytes, cfg.SegmentBytes = 0, 1<<20
-		w := newTestLog(cfg)
+		w := newTestLog(t, cfg)
 		must.Succeed(t, w.open())
 		for i, ms := range times {
 			if i > 0 && i%3 == 0 {

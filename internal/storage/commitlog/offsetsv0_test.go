@@ -10,7 +10,7 @@ import (
 
 // TestLegacyOffsetsOfLog takes the times of the files.
 func TestLegacyOffsetsOfLog(t *testing.T) {
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	must.Succeed(t, w.open())
 	for i := range int64(3) {
 		w.nowMs = 1_700_000_000_000 + i*1000

@@ -61,7 +61,7 @@ func rollTimes(t *testing.T, w *testLog, n int) {
 
 // TestRollsAreMadeDurableTogether: many rolls are one task of the background, which syncs the file system once.
 func TestRollsAreMadeDurableTogether(t *testing.T) {
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	queue, syncs, whole := openQueued(t, w, 8)
 	rollTimes(t, w, 20)
 	if len(*queue) != 1 || w.log.RecoveryPoint() != 0 {
@@ -85,7 +85,7 @@ func TestRollsAreMadeDurableTogether(t *testing.T) {
 
 // TestCloseMakesRollsDurable: a stop comes before the background's turn, which then finds nothing to do.
 func TestCloseMakesRollsDurable(t *testing.T) {
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	queue, _, _ := openQueued(t, w, 0)
 	rollTimes(t, w, 5)
 	must.Succeed(t, w.log.Close())
@@ -101,7 +101,7 @@ func TestCloseMakesRollsDurable(t *testing.T) {
 
 // TestDeletedSegmentsAreRemovedAtAPace: no step removes many files.
 func TestDeletedSegmentsAreRemovedAtAPace(t *testing.T) {
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	w.cfg.RetentionMs = 1000
 	queue, _, _ := openQueued(t, w, 8)
 	const n = 3*deletion.GroupSize + 1
@@ -145,7 +145,7 @@ func TestDeletedSegmentsAreRemovedAtAPace(t *testing.T) {
 func TestClosingWaitsForSeal(t *testing.T) {
 	for name, closeLog := range map[string]func(*Log) error{"Abandon": (*Log).Abandon, "Close": (*Log).Close} {
 		t.Run(name, func(t *testing.T) {
-			w := newTestLog(smallConfig())
+			w := newTestLog(t, smallConfig())
 			renamed := make(chan error, 1)
 			var armed atomic.Bool
 			w.fs = faultfs.Wrap(w.mem, faultfs.Func(func(op faultfs.Op, name string) error {

@@ -16,7 +16,7 @@ func preallocated(t *testing.T) *testLog {
 	t.Helper()
 	c := smallConfig()
 	c.Preallocate, c.SegmentBytes = true, 4096
-	w := newTestLog(c)
+	w := newTestLog(t, c)
 	must.Succeed(t, w.open())
 	for i := range int64(3) {
 		_, err := w.append(0, -1, []row{{ts: 1000 + i, value: "v"}})

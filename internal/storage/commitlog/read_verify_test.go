@@ -19,7 +19,7 @@ import (
 func agedLog(t *testing.T, valueBytes int) (w *testLog, batches [][]byte) {
 	cfg := DefaultConfig()
 	cfg.IndexIntervalBytes, cfg.SegmentIndexBytes = 1, 240
-	w = newTestLog(cfg)
+	w = newTestLog(t, cfg)
 	must.Succeed(t, w.open())
 	for i := range int64(12) {
 		if i == 6 {

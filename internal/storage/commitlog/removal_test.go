@@ -20,7 +20,7 @@ func TestDirectorySyncFailsBeforeADeletion(t *testing.T) {
 		{syscall.EMFILE, ErrDiskFull, nil},
 		{syscall.EIO, ErrFailed, ErrFailed},
 	} {
-		w, failing := newTestLog(smallConfig()), false
+		w, failing := newTestLog(t, smallConfig()), false
 		w.replicated = true
 		w.fs = faultfs.Wrap(w.mem, faultfs.Func(func(op faultfs.Op, name string) error {
 			if failing && op == faultfs.SyncDir {

@@ -24,7 +24,7 @@ func threeSegments(t *testing.T) *testLog {
 	t.Helper()
 	cfg := smallConfig()
 	cfg.SegmentMs, cfg.IndexIntervalBytes, cfg.SegmentBytes = 100, 0, 1<<20
-	w := newTestLog(cfg)
+	w := newTestLog(t, cfg)
 	must.Succeed(t, w.open())
 	for i := range int64(9) {
 		_, err := w.append(record.None, -1, []row{{ts: t0 + i/3*1000 + i%3*10, value: "v"}})
@@ -97,7 +97,7 @@ func TestRecoveryPointBehindTheEnd(t *testing.T) {
 
 // TestOffsetsThatGoBack has a log whose last batch repeats offsets, as a power loss may leave it.
 func TestOffsetsThatGoBack(t *testing.T) {
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	must.Succeed(t, w.open())
 	_, err := w.append(record.None, -1, []row{{ts: 1, value: "a"}, {ts: 2, value: "b"}})
 	must.Succeed(t, err)
@@ -119,7 +119,7 @@ func TestOffsetsThatGoBack(t *testing.T) {
 
 // TestFollowerLeapsAhead appends as a follower of a compacted log does: the next batch may be far away.
 func TestFollowerLeapsAhead(t *testing.T) {
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	must.Succeed(t, w.open())
 	send := func(base int64) error {
 		b := record.Batch(newBatch(record.None, -1, 0, []row{{ts: t0, value: "v"}}))
@@ -155,7 +155,7 @@ func TestFollowerLeapsAhead(t *testing.T) {
 
 // TestTrimmedInsideABatch asks for times and for the largest timestamp after DeleteRecords.
 func TestTrimmedInsideABatch(t *testing.T) {
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	must.Succeed(t, w.open())
 	_, err := w.append(record.None, -1, []row{{ts: t0}, {ts: t0 + 10}, {ts: t0 + 20}})
 	must.Succeed(t, err)
@@ -182,7 +182,7 @@ func TestTrimmedInsideABatch(t *testing.T) {
 // In TestSearchContinues, the largest timestamp of the first segment is below the log start offset. Kafka then finds
 // nothing, although a later record matches.
 func TestSearchContinues(t *testing.T) {
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	must.Succeed(t, w.open())
 	_, err := w.append(record.None, -1, []row{{ts: t0 + 100}, {ts: t0 + 10}})
 	must.Succeed(t, err)
@@ -199,7 +199,7 @@ func TestSearchContinues(t *testing.T) {
 
 // TestRetentionOfActiveSegment deletes the only segment, as it is too old, and one that a future time protects not.
 func TestRetentionOfActiveSegment(t *testing.T) {
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	w.cfg.RetentionMs = 60000
 	must.Succeed(t, w.open())
 	_, err := w.append(record.None, -1, []row{{ts: t0 - 600000}})
@@ -217,7 +217,7 @@ func TestOffsetsBeyondTheIndexes(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		cfg := smallConfig()
 		cfg.IndexIntervalBytes = 0
-		w := newTestLog(cfg)
+		w := newTestLog(t, cfg)
 		w.clean = clean
 		var data []byte
 		for i, base := range []int64{0, 2147483000, 2147483700, 2147483701} {

@@ -17,7 +17,7 @@ import (
 func TestEpochsAreRestored(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 1))
 	for round := range 30 {
-		w := newTestLog(smallConfig())
+		w := newTestLog(t, smallConfig())
 		must.Succeed(t, w.open())
 		epoch := int32(random.IntN(3))
 		must.Succeed(t, w.log.AssignEpoch(epoch))

@@ -62,7 +62,7 @@ func TestExpired(t *testing.T) {
 func TestManySegmentsGoInSteps(t *testing.T) {
 	for _, n := range []int{maxPerDeletion - 1, maxPerDeletion, maxPerDeletion + 1, 3*maxPerDeletion + 7} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			w := newTestLog(smallConfig())
+			w := newTestLog(t, smallConfig())
 			w.cfg.RetentionMs = 1000
 			must.Succeed(t, w.open())
 			for i := range n {

@@ -21,7 +21,7 @@ type retryLog struct {
 }
 
 func newRetryLog(t *testing.T, cfg Config, first int32) *retryLog {
-	w := &retryLog{testLog: newTestLog(cfg), first: first}
+	w := &retryLog{testLog: newTestLog(t, cfg), first: first}
 	must.Succeed(t, w.open())
 	t.Cleanup(func() { _ = w.log.Close() })
 	for i := range 6 {

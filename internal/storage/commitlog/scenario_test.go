@@ -24,7 +24,7 @@ import (
 // arguments; each command prints what it did.
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
-		w := newTestLog(smallConfig())
+		w := newTestLog(t, smallConfig())
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			out, err := w.run(command{d.Cmd, argsOf(d)})
 			if err != nil {
@@ -299,7 +299,7 @@ func TestEachFailure(t *testing.T) {
 func failEverywhere(t *testing.T, commands []command, many int) {
 	var w *testLog
 	fresh := func() vfs.FS {
-		w = newTestLog(smallConfig())
+		w = newTestLog(t, smallConfig())
 		w.many = many
 		return w.mem
 	}
@@ -444,7 +444,7 @@ func TestCrashes(t *testing.T) {
 func crashEverywhere(t *testing.T, commands []command, seed uint64, keep float64) {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(seed, 1))
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	for i, c := range commands {
 		_, _ = w.run(c) // TestScenarios looks at the outcome
 		durable := w.log.RecoveryPoint()

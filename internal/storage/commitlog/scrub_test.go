@@ -134,7 +134,7 @@ func TestInvalidSeal(t *testing.T) {
 // scrub reads the segment at once. What is written then the first release can read: to it dates are seals of no
 // segment.
 func TestSealsOfDataFormat1(t *testing.T) {
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	w.nowMs, w.clean = 1_798_000_000_000, true
 	const dir = "testdata/data-format-1"
 	entries, err := os.ReadDir(dir)

@@ -19,7 +19,7 @@ import (
 func skipLog(t *testing.T, n int64, shifts map[int64]int64) *testLog {
 	cfg := smallConfig()
 	cfg.IndexIntervalBytes, cfg.RetentionBytes, cfg.RetentionMs = 1, 1<<40, 1<<50
-	w := newTestLog(cfg)
+	w := newTestLog(t, cfg)
 	w.buildIndexes = func(func()) {}
 	must.Succeed(t, w.open())
 	o := record.DefaultBuilderOptions()
@@ -145,6 +145,11 @@ func TestInheritedSegmentIsSkippedAfterItsRoll(t *testing.T) {
 	must.Succeed(t, w.log.seals.InvalidateFrom(4))
 	if _, kept := w.log.seals.Metadata(4); kept {
 		t.Error("the metadata has survived the invalidation that follows a truncation")
+	}
+	w.kill()
+	must.Succeed(t, w.open())
+	if _, kept := w.log.seals.Metadata(4); kept {
+		t.Error("the invalidated metadata is back after a restart")
 	}
 }
 

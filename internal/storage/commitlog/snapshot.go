@@ -25,12 +25,20 @@ func (l *Log) Snapshot(r logview.Range) (*logview.Snapshot, error) {
 		s := l.Listing()
 		s.HighWatermark = min(l.highWatermark.Load(), s.End)
 		s.LastStable = l.LastStableOffset(s.HighWatermark)
-		if s.Acquire(r) && l.Generation() == s.Generation { // see acquire for the order
+		if l.reference(s, r) {
 			return s, nil
 		}
-		s.Release()
 	}
 	return nil, ErrClosed
+}
+
+// reference is like acquire, for the segments of a listing.
+func (l *Log) reference(s *logview.Snapshot, r logview.Range) bool {
+	if s.Acquire(r) && l.Generation() == s.Generation {
+		return true
+	}
+	s.Release()
+	return false
 }
 
 // WithSegment calls read with a snapshot that references only s, at index i, and then has any corruption isolated that

@@ -25,7 +25,7 @@ func wideLog(t *testing.T, offsets []int64, more bool) *testLog {
 	t.Helper()
 	cfg := smallConfig()
 	cfg.IndexIntervalBytes, cfg.SegmentBytes, cfg.SegmentIndexBytes = 100, 1<<20, 10<<20
-	w := newTestLog(cfg)
+	w := newTestLog(t, cfg)
 	put := func(base int64, offsets ...int64) {
 		var data []byte
 		for _, offset := range offsets {
@@ -158,7 +158,7 @@ func TestSplitOfACompactedSegment(t *testing.T) {
 // TestSplitKeepsTransactions aborts a transaction whose offsets are copied far away: Kafka's split loses the
 // transaction index.
 func TestSplitKeepsTransactions(t *testing.T) {
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	must.Succeed(t, w.open())
 	must.Succeed(t, abortOne(w.log, 5, 0))
 	must.Succeed(t, abortOne(w.log, 5, 1))
@@ -176,7 +176,7 @@ func TestSplitKeepsTransactions(t *testing.T) {
 		}
 		rest = more
 	}
-	fresh := newTestLog(smallConfig())
+	fresh := newTestLog(t, smallConfig())
 	must.Succeed(t, vfs.WriteFileAtomic(fresh.mem, name, data))
 	for _, clean := range []bool{true, false} {
 		fresh.clean = clean

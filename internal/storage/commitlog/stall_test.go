@@ -62,7 +62,7 @@ func TestAppendsDoNotWaitForMaintenance(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newTestLog(DefaultConfig())
+			w := newTestLog(t, DefaultConfig())
 			w.cfg.RetentionBytes, w.cfg.SegmentIndexBytes = 1, 2400
 			disk := &stallingDisk{t: t, onlySyncs: name == "roll"} // appends need the files that a roll creates
 			w.fs = faultfs.Wrap(w.mem, disk)

@@ -16,7 +16,7 @@ import (
 
 // TestStartLooksAtTheLastSegmentOnly counts what a start after a clean shutdown asks of the disk.
 func TestStartLooksAtTheLastSegmentOnly(t *testing.T) {
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	must.Succeed(t, w.open())
 	for i := range int64(400) {
 		_, err := w.append(0, -1, []row{{ts: 1000 + i, value: strings.Repeat("v", 300)}})
@@ -56,7 +56,7 @@ func TestStartLooksAtTheLastSegmentOnly(t *testing.T) {
 
 // TestManySegmentsFewDescriptors visits every segment of a log with a small descriptor cache.
 func TestManySegmentsFewDescriptors(t *testing.T) {
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	must.Succeed(t, w.open())
 	for i := range int64(600) {
 		_, err := w.append(0, -1, []row{{ts: 1000 + i, value: strings.Repeat("v", 900)}})

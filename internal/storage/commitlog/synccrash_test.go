@@ -16,7 +16,7 @@ func TestCrashesAtEverySync(t *testing.T) {
 	for name, commands := range scripts(t) {
 		t.Run(name, func(t *testing.T) {
 			for seed, keep := range []float64{0, 0.5, 1} {
-				crashAtSyncs(t, newTestLog(smallConfig()), commands, uint64(seed), keep)
+				crashAtSyncs(t, newTestLog(t, smallConfig()), commands, uint64(seed), keep)
 			}
 		})
 	}
@@ -25,7 +25,7 @@ func TestCrashesAtEverySync(t *testing.T) {
 // TestCrashesWhereAllIsSyncedTogether is the same where flushes sync the file system and not each file.
 func TestCrashesWhereAllIsSyncedTogether(t *testing.T) {
 	for seed, keep := range []float64{0, 0.5, 1} {
-		w := newTestLog(smallConfig())
+		w := newTestLog(t, smallConfig())
 		w.many = 1
 		crashAtSyncs(t, w, script, uint64(seed), keep)
 	}

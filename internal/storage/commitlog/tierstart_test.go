@@ -93,7 +93,8 @@ func TestTieredLogWithoutSegmentsKeepsItsOffsets(t *testing.T) {
 
 // follow returns a replica of the leader that has its first n batches.
 func follow(leader *uploadLog, n int) *uploadLog {
-	w := &uploadLog{testLog: newTestLog(tieredConfig()), t: leader.t, uploads: leader.uploads, history: leader.history}
+	w := &uploadLog{testLog: newTestLog(leader.t, tieredConfig()), t: leader.t, uploads: leader.uploads,
+		history: leader.history}
 	w.tier, w.replicated = leader.uploads, true
 	must.Succeed(w.t, w.open())
 	for offset := range n {

@@ -29,7 +29,7 @@ func appendLarge(t *testing.T, w *testLog, producer, end int64) {
 func emptyReplica(t *testing.T) *testLog {
 	cfg := DefaultConfig()
 	cfg.SegmentIndexBytes = 2400
-	w := newTestLog(cfg)
+	w := newTestLog(t, cfg)
 	w.replicated = true
 	must.Succeed(t, w.open())
 	return w

@@ -49,6 +49,14 @@ func TestStaleViewRecordsNoCorruption(t *testing.T) {
 			_, _, err := l.tiers.searchMax(v, new(remoteRange))
 			return err
 		},
+		"snapshot": func(l *Log, v *logView) error {
+			listing := &logview.Snapshot{Segments: v.segments, Generation: v.generation}
+			defer listing.Release()
+			if l.reference(listing, logview.All) {
+				return errors.New("a snapshot from before the truncation was accepted")
+			}
+			return nil
+		},
 		"background job": func(l *Log, v *logView) error {
 			return l.WithSegment(v.segments[0], func(held *logview.Snapshot, i int) error {
 				_, _, err := held.Segments[i].MaxTimestamp(must.Value(held.EndOf(i)))
@@ -59,7 +67,7 @@ func TestStaleViewRecordsNoCorruption(t *testing.T) {
 	for name, use := range uses {
 		for after, appended := range map[string]int{"shorter": 0, "written again": 2} {
 			t.Run(name+"/"+after, func(t *testing.T) {
-				w := newTestLog(smallConfig())
+				w := newTestLog(t, smallConfig())
 				must.Succeed(t, w.open())
 				appendValues(t, w, 3, 10)
 				stale := w.log.view.Load()
@@ -78,7 +86,7 @@ func TestStaleViewRecordsNoCorruption(t *testing.T) {
 
 // A scrub keeps its position between calls. After a truncation that position may lie in the middle of a new batch.
 func TestScrubStartsOverAfterTruncation(t *testing.T) {
-	w := newTestLog(smallConfig())
+	w := newTestLog(t, smallConfig())
 	must.Succeed(t, w.open())
 	w.rereadAfter = month
 	appendValues(t, w, 3, 10)

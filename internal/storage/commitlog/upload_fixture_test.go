@@ -63,7 +63,7 @@ func tieredConfig() Config {
 }
 
 func newUploadLog(t *testing.T) *uploadLog {
-	w := &uploadLog{testLog: newTestLog(tieredConfig()), t: t, uploads: new(uploads)}
+	w := &uploadLog{testLog: newTestLog(t, tieredConfig()), t: t, uploads: new(uploads)}
 	w.tier = w.uploads
 	must.Succeed(t, w.open())
 	return w

@@ -253,7 +253,7 @@ func noKey(i int) string {
 // memLog is an empty log of T-0 in memory, at nowMs.
 func memLog(t testing.TB, change func(*Config)) *Log {
 	t.Helper()
-	w := newTestLog(DefaultConfig())
+	w := newTestLog(t, DefaultConfig())
 	if change != nil {
 		change(&w.cfg)
 	}

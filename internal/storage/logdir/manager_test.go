@@ -19,6 +19,8 @@ import (
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
+	"tidemark/test/harness/leaks"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -72,6 +74,11 @@ func openManager(t *testing.T, o Options) *Manager {
 	if err := s.Load(context.Background(), all); err != nil {
 		t.Fatalf("load: %v", err)
 	}
+	t.Cleanup(func() {
+		for _, e := range s.logs {
+			must.Succeed(t, leaks.Check(e.log))
+		}
+	})
 	return s
 }
 

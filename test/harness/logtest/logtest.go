@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
+	"tidemark/test/harness/leaks"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
@@ -46,7 +47,7 @@ func Open(t testing.TB, change func(*commitlog.Options)) *Log {
 	}
 	must.Succeed(t, l.Disk.MkdirAll(o.Dir, 0o755))
 	l.Log = must.Value(commitlog.Open(o))
-	t.Cleanup(func() { must.Succeed(t, l.Abandon()) })
+	t.Cleanup(func() { must.Succeed(t, leaks.Check(l)) })
 	return l
 }
 
