@@ -37,7 +37,7 @@ var neverAnswered = map[string]string{
 	"wire.ErrVarint":                     "malformed requests close the connection",
 	"wire.ErrLength":                     "malformed requests close the connection",
 	"wire.ErrTag":                        "malformed requests close the connection",
-	"commitlog.ErrChanged":               "of the cleaner, which begins anew",
+	"segment.ErrChanged":                 "is commitlog.ErrChanged",
 	"commitlog.ErrEpochsInDoubt":         "always comes with replica.ErrAwaitingRepair",
 	"restore.LossRefusedError":           "its only handler sets the code",
 	"restore.NoCopyError":                "becomes part of a loss report",

@@ -75,6 +75,7 @@ var codes = []errorCode{
 	{commitlog.ErrInvalidTxnState, kerr.InvalidTxnState.Code},
 	{commitlog.ErrFailed, kerr.KafkaStorageError.Code},
 	{commitlog.ErrDiskFull, kerr.KafkaStorageError.Code},
+	{commitlog.ErrChanged, kerr.NotLeaderForPartition.Code},
 	{commitlog.ErrClosed, kerr.NotLeaderForPartition.Code},
 	{record.ErrUnsupportedCodec, kerr.UnsupportedCompressionType.Code},
 	{logdir.ErrNoDirectory, kerr.KafkaStorageError.Code},

@@ -136,7 +136,7 @@ func TestWrongEpochCacheIsNotCorruption(t *testing.T) {
 func TestOlderDataIsServedFromTheFile(t *testing.T) {
 	w, batches := agedLog(t, 170_000)
 	first := w.log.view.Load().segments[0]
-	file, err := first.Pin()
+	file, err := first.PinUpTo(int64(6 * len(batches[0])))
 	must.Succeed(t, err)
 	defer first.Unpin()
 	for range 40 {

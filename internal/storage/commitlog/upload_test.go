@@ -188,7 +188,11 @@ func TestUploadOutlastsChanges(t *testing.T) {
 		u := w.nextUpload(3)
 		must.Succeed(t, c.change(w.log))
 		w.tick()
-		if !bytes.Equal(sectionBytes(t, u.Log), slices.Concat(w.history[3:6]...)) || u.Outdated() != c.outdated {
+		if name == "truncation inside" {
+			if _, err := u.Log.ReadAt(make([]byte, u.Log.Size()), 0); !errors.Is(err, ErrChanged) || !u.Outdated() {
+				t.Errorf("%s: error %v, outdated is %t", name, err, u.Outdated())
+			}
+		} else if !bytes.Equal(sectionBytes(t, u.Log), slices.Concat(w.history[3:6]...)) || u.Outdated() != c.outdated {
 			t.Errorf("%s: the bytes have changed, or outdated is %t", name, u.Outdated())
 		}
 		u.Release()

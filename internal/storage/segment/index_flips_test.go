@@ -89,7 +89,9 @@ func useRandomly(t *testing.T, s *Segment, seed uint64, withBounds bool) string 
 		func() { note(s.End(sizeOf(t, s))) },
 		func() { note(queries["batches"](s, sizeOf(t, s))) },
 		func() { truncate(s.Truncate) },
-		func() { truncate(s.Replace) },
+		func() {
+			truncate(func(offset, pos int64) (*Writer, error) { return s.Replace(pos).Truncate(offset, pos) })
+		},
 	}
 	for _, i := range rng.Perm(len(operations)) {
 		operations[i]()

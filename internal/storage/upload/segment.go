@@ -12,7 +12,7 @@ import (
 )
 
 // Segment is an inactive segment that is ready to be copied to remote storage. Its readers remain valid until
-// [Segment.Release], whatever happens to the log.
+// [Segment.Release], unless the segment itself is truncated.
 type Segment struct {
 	Base, Next int64 // base offsets of this segment and the next
 	// MaxTimestamp is in ms. It is the modification time of the file if no record has a timestamp.
