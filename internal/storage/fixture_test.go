@@ -142,6 +142,7 @@ func (r *replica) truncate(offset int64) error {
 		})
 	}
 	r.end = r.EndOffset()
+	r.UpdateHighWatermark(r.end)
 	r.rows = slices.DeleteFunc(r.rows, func(one row) bool { return one.offset >= offset })
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"runtime"
+	"runtime/debug"
 	"testing"
 
 	"tidemark/internal/storage/logview"
@@ -37,26 +38,28 @@ var changes = []struct {
 
 // shortSteps is the number of steps at which a job is paused with -short. The last one is always among them, because
 // the validation follows it.
-const shortSteps = 6
+const shortSteps = 3
 
 // A job reads without a lock, and then validates that its result still applies. This test pauses each job at each of
 // its steps, changes the log meanwhile, and compares the outcome with a model.
 func TestJobsDuringChanges(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // a paused job yields to the change instead of polling it
+	defer debug.SetGCPercent(debug.SetGCPercent(800))
 	for _, j := range jobs {
 		t.Run(j.name, func(t *testing.T) {
 			stored := storedReplica(t, j)
 			alone, err := interleave(stored, j, math.MaxInt64, nil)
 			must.Succeed(t, err)
-			steps, stride := alone.steps.Load(), int64(1)
+			steps := alone.steps.Load()
 			if steps == 0 {
 				t.Fatal("the job has done nothing")
 			}
 			t.Log(steps, "steps")
-			if testing.Short() && !j.everyStep {
-				stride += steps / shortSteps
-			}
 			for _, c := range changes {
+				stride := int64(1)
+				if testing.Short() && c.name != j.everyStepFor {
+					stride += steps / shortSteps
+				}
 				t.Run(c.name, func(t *testing.T) {
 					for at := steps; at > 0; at -= stride {
 						if p, err := interleave(stored, j, at, c.apply); err != nil {

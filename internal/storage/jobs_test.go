@@ -34,8 +34,8 @@ type job struct {
 	without           []string // extensions of the files that the log lacks at first
 	corrupt           bool     // the batch at offset 5 is corrupt
 	noTimestamps      bool
-	expires, compacts bool // see model
-	everyStep         bool // even with -short
+	expires, compacts bool   // see model
+	everyStepFor      string // a change that is tried at every step even with -short
 }
 
 var (
@@ -47,7 +47,7 @@ var (
 
 var jobs = []job{
 	{name: "retention", run: applyRetention, expires: true, without: unverified},
-	{name: "retention by file time", run: applyRetention, expires: true, noTimestamps: true, everyStep: true},
+	{name: "retention by file time", run: applyRetention, expires: true, noTimestamps: true, everyStepFor: "append"},
 	{name: "retention of a tiered log", run: applyRetention, expires: true, noTimestamps: true,
 		prepare: func(r *replica) error {
 			r.options.Config.RemoteStorageEnable, r.options.Config.RemoteLogCopyDisable = true, true

@@ -114,7 +114,7 @@ func (m *model) compare(l *commitlog.Log, end int64) error {
 		return fmt.Errorf("the log ends at %d, want %d to %d", l.EndOffset(), end, m.end)
 	}
 	// This lookup comes first, because only a segment that has not been read relies on its stored metadata.
-	newest, _, lookupErr := l.MaxTimestamp(l.EndOffset())
+	newest, found, lookupErr := l.MaxTimestamp(l.EndOffset())
 	got, err := readRows(l, l.EndOffset())
 	if err := errors.Join(lookupErr, err); err != nil {
 		return err
@@ -136,10 +136,12 @@ func (m *model) compare(l *commitlog.Log, end int64) error {
 	if !slices.Equal(got, want) {
 		return fmt.Errorf("records:\n got  %v\n want %v", got, want)
 	}
-	if got := l.LastStableOffset(l.EndOffset()); got != lastStable && l.StartOffset() == 0 {
+	complete := l.StartOffset() == 0 && !m.compacts // or else a transaction may be open without records
+	if got := l.LastStableOffset(l.EndOffset()); complete && got != lastStable {
 		return fmt.Errorf("the last stable offset is %d, want %d", got, lastStable)
 	}
-	if slices.ContainsFunc(want, func(r row) bool { return r.timestamp > max(newest.Timestamp, 0) }) {
+	newer := func(r row) bool { return r.timestamp > max(newest.Timestamp, 0) }
+	if (found || !m.compacts) && slices.ContainsFunc(want, newer) { // compaction may have emptied the newest batch
 		return fmt.Errorf("%+v is not the newest of %v", newest, want)
 	}
 	return compareLookups(l, want)

@@ -128,7 +128,13 @@ var logChanges = map[string]logChange{
 	}, []string{"40.timeindex"}},
 	"prepare an upload": {func(r *replicaLog) func() error {
 		r.leaveUnflushed()
-		return func() error { _, err := r.preparer.Next(r.t.Context(), r.log, r.keys, 12, 19); return err }
+		return func() error {
+			u, err := r.preparer.Next(r.t.Context(), r.log, r.keys, 12, 19)
+			if u != nil {
+				u.Release()
+			}
+			return err
+		}
 	}, []string{"16.", "index"}}, // its check may rebuild indexes
 	"local retention": {func(r *replicaLog) func() error {
 		r.log.o.Tier = &uploads{copies: []keptUpload{{next: 16}}}

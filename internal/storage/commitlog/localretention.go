@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"errors"
 	"math"
 	"time"
 
@@ -34,12 +35,22 @@ func (l *Log) copiedBelow() int64 {
 	return coveredTo(copied.Segments, l.LocalStartOffset())
 }
 
+// allExpired returns a view and the number of its expired segments. If the log changes meanwhile, the number is 0,
+// which leaves the segments to the next pass.
+func (l *Log) allExpired(e expiry) (*logView, int, error) {
+	v := l.view.Load()
+	n, err := l.expired(e, len(v.segments))
+	if l.outdated(v, err) {
+		return v, 0, nil
+	}
+	return v, n, err
+}
+
 // syncLocalStart returns the base offset of the first segment that survives retention, or 0 if no segment can be
 // deleted. It makes that segment and the preceding producer snapshot durable, because after a crash they are the only
 // record of where the log continues and what its producers have written.
 func (l *Log) syncLocalStart(e expiry) (int64, error) {
-	v := l.view.Load()
-	n, err := l.expired(e, len(v.segments))
+	v, n, err := l.allExpired(e)
 	if n = min(n, len(v.segments)-1); err != nil || n == 0 {
 		return 0, err
 	}
@@ -59,8 +70,7 @@ func (l *Log) syncLocalStart(e expiry) (int64, error) {
 // syncLogStart is like syncLocalStart, but for segments whose records are deleted from the log and may never have been
 // uploaded. It saves a log start offset above them. Otherwise a crash would leave a gap that blocks every consumer.
 func (l *Log) syncLogStart(e expiry) (int64, error) {
-	v := l.view.Load()
-	n, err := l.expired(e, len(v.segments))
+	v, n, err := l.allExpired(e)
 	if err != nil || n == 0 {
 		return 0, err
 	}
@@ -69,7 +79,9 @@ func (l *Log) syncLogStart(e expiry) (int64, error) {
 		start = v.segments[n].BaseOffset()
 	}
 	if start > l.StartOffset() {
-		if err := l.SetStartOffset(start); err != nil && !IsFull(err) {
+		if err := l.setStartOffset(start, v); errors.Is(err, ErrChanged) {
+			return 0, nil
+		} else if err != nil && !IsFull(err) {
 			return 0, err
 		}
 		l.startMoved()

@@ -177,6 +177,9 @@ func (l *Log) replaceable(e logview.Edit) error {
 	if i+len(e.Old) >= len(v.segments) || !slices.Equal(v.segments[i:i+len(e.Old)], e.Old) {
 		return ErrChanged
 	}
+	if e.ReadUpTo != nil && l.Listing().Index(e.ReadUpTo) < 0 {
+		return ErrChanged
+	}
 	// If the edit fills a gap, only the next segment shows whether retention has passed it.
 	if d := e.DependsOn; d != nil && (d.Generation != v.generation || v.segments[i+len(e.Old)].BaseOffset() != e.End()) {
 		return ErrChanged

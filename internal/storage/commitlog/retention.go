@@ -96,6 +96,7 @@ func (l *Log) deleteSomeExpired(why Reason, now time.Time, synced int64) (n int,
 		}
 	}
 	l.renameMu.Unlock()
+	l.startQueuedTasks()
 	l.removeLater(done)
 	if errors.Is(err, ErrChanged) {
 		return 0, true, nil
@@ -124,10 +125,10 @@ func (l *Log) countExpired(why Reason, now time.Time, synced int64) expiredCount
 }
 
 // takeExpired removes expired segments from the segment list. It returns ErrChanged if they must be counted again. The
-// caller holds renameMu.
+// caller holds renameMu, and starts the queued tasks after releasing it, because the flush after a roll may run inline.
 func (l *Log) takeExpired(c expiredCount) (int, error) {
 	l.mu.Lock()
-	defer l.unlock()
+	defer l.mu.Unlock()
 	if err := l.writable(); err != nil {
 		return 0, err
 	}
@@ -245,9 +246,15 @@ func (l *Log) takeFirst(n int, copied bool) (int, error) {
 // SetStartOffset raises the log start offset, for DeleteRecords or to follow the leader. It ignores a lower offset, and
 // returns an *[OffsetOutOfRangeError] for an offset above the log end. The next [Log.DeleteOldSegments] deletes the
 // segments below it. The new offset is not durable yet; see [Log.FlushStart].
-func (l *Log) SetStartOffset(offset int64) error {
+func (l *Log) SetStartOffset(offset int64) error { return l.setStartOffset(offset, nil) }
+
+// setStartOffset returns ErrChanged if the offset was chosen in a view, and the batches have changed since.
+func (l *Log) setStartOffset(offset int64, chosenIn *logView) error {
 	l.renameMu.Lock() // not flushMu, which would make a follower wait for the sync of a whole segment
 	defer l.renameMu.Unlock()
+	if chosenIn != nil && chosenIn.generation != l.Generation() {
+		return ErrChanged
+	}
 	if err := l.moveStart(offset); err != nil {
 		return err
 	}

@@ -11,6 +11,12 @@ func (l *Log) unlock() {
 	l.background(tasks)
 }
 
+// startQueuedTasks is for a caller that held another lock when it released mu.
+func (l *Log) startQueuedTasks() {
+	l.mu.Lock()
+	l.unlock()
+}
+
 // lockAll blocks appends, flushes and the renaming of removed segments.
 func (l *Log) lockAll() {
 	l.flushMu.Lock()

@@ -38,6 +38,7 @@ func TestFirstReadFindsTheAbortInAnySegment(t *testing.T) {
 	for offset := int64(0); offset < 25; offset += 5 {
 		l := stopped.clone(t).opened().log
 		s, err := l.Read(offset, ReadOptions{MinOneBatch: true, UpTo: 25, Isolation: ReadCommitted})
+		s.Release()
 		want := index.AbortedTxn{
 			ProducerID: offset / 5, FirstOffset: offset, LastOffset: offset + 3, LastStableOffset: offset + 4,
 		}

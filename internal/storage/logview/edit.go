@@ -19,6 +19,9 @@ type Edit struct {
 	// DependsOn is set if New was also derived from other segments of that snapshot. Any truncation or other edit since
 	// then causes ErrChanged.
 	DependsOn *Snapshot
+	// ReadUpTo, if set, is the last segment whose records decided what New omits. The job still references it. Its
+	// truncation causes ErrChanged, because the records that superseded those of Old may be gone.
+	ReadUpTo *segment.Segment
 	// Compaction counts Old as compacted in the metrics.
 	Compaction bool
 

@@ -36,13 +36,14 @@ func (s *Segment) EpochProblem(h record.Header, pos, end int64) string {
 	return fmt.Sprintf(reasonEpoch+" %d should be %d", h.LeaderEpoch, s.env.EpochAt(h.BaseOffset))
 }
 
-// matchesEpochCache is also true if the batch or the cache has no epoch.
+// matchesEpochCache is also true if the batch or the cache has no epoch, or if the segment has left the log, whose
+// offsets may have other records by now.
 func (s *Segment) matchesEpochCache(h *record.Header) bool {
 	if s.env.EpochAt == nil || h.Magic < 2 || h.LeaderEpoch == -1 {
 		return true
 	}
 	want := s.env.EpochAt(h.BaseOffset)
-	return want < 0 || want == h.LeaderEpoch
+	return want < 0 || want == h.LeaderEpoch || s.Deleted() || s.isReplaced()
 }
 
 // HeaderBefore returns the header of the batch before the one with the given base offset and position.

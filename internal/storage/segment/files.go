@@ -152,11 +152,21 @@ func (s localSegment) unloadLocked() {
 func (s *Segment) LastModified() (time.Time, error) { return s.backend.lastModified() }
 
 func (s localSegment) lastModified() (time.Time, error) {
-	info, err := s.env.Files.FS().Stat(s.path(layout.Log))
+	info, err := s.statLog()
 	if err != nil {
 		return time.Time{}, err
 	}
 	return info.ModTime(), nil
+}
+
+// statLog tries again if the file is renamed meanwhile, because its old name is then unused or belongs to another file.
+func (s *Segment) statLog() (fs.FileInfo, error) {
+	for {
+		name := s.path(layout.Log)
+		if info, err := s.env.Files.FS().Stat(name); name == s.path(layout.Log) {
+			return info, err
+		}
+	}
 }
 
 // SetLastModified sets the modification time of the log and of the offset and time index. That time is used as the

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 )
 
 // Metadata is what a request must know to skip an inactive segment without opening its files. Unlike a [Seal], it needs
@@ -58,7 +57,7 @@ func (s *Segment) Stat() (size int64, modified time.Time, err error) {
 }
 
 func (s *Segment) loadSize() (modified time.Time, err error) {
-	info, err := s.env.Files.FS().Stat(s.path(layout.Log))
+	info, err := s.statLog()
 	if err != nil {
 		return modified, err
 	}
