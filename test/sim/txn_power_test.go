@@ -334,7 +334,7 @@ func (f *txnFixture) loseDurableMarker(slow *cluster.Node, dir string) {
 	f.Broker(3).Start(f.t)
 	time.Sleep(time.Minute)
 	f.connect()
-	f.want(p, "1", "1")
+	f.want(p.write("2").end(false), "1", "1")
 	f.wantLogged("hanging transaction", false)
 }
 

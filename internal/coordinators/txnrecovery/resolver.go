@@ -235,8 +235,10 @@ func (r *Resolver) resolve(checks []*check) {
 		unknown := state == nil && !view.allResponded
 		current, _ := c.replica.OpenTxn(c.open.ProducerID)
 		switch d := decide(state, c.replica.Name(), c.open.ProducerEpoch); {
-		case d == live:
+		case d == live && state.State == txn.Ongoing:
 			r.update(c, settled)
+		case d == live: // the previous leader may have acknowledged the marker, so that the coordinator sends no other
+			r.update(c, checking)
 		case awaitsRepair(c.replica), unknown && view.unsupported:
 			r.update(c, postponed)
 		case unknown, d == unlisted, current != c.open:

@@ -178,7 +178,7 @@ func TestALiveTransactionNeedsNoHistory(t *testing.T) {
 		if len(found) != 1 || found[0].Committed || len(found[0].Outcomes)+len(commits) > 0 {
 			t.Errorf("%s: responded with %+v and %+v", name, found, commits)
 		}
-		if len(f.written) > 0 || f.reads.Load() > 0 || len(f.unsettled()) > 0 {
+		if len(f.written) > 0 || f.reads.Load() > 0 || f.delaysCommit(stored[0].Epoch) {
 			t.Errorf("%s: %d reads, markers %+v, stages %v", name, f.reads.Load(), f.written, f.tracked)
 		}
 	}
@@ -195,6 +195,17 @@ func TestAHangingTransactionGetsTheOutcomeInTheCoordinatorsLog(t *testing.T) {
 				t.Errorf("%v: wrote %+v after %d reads", end, f.written, f.reads.Load())
 			}
 		}
+	}
+}
+
+func TestAMarkerThatNeverArrivesIsWrittenByTheLeader(t *testing.T) {
+	f := newFixture(t, records(6, 2, txn.PrepareCommit))
+	f.checkOnce()
+	askStates.Handle(f.node.Mux, func(context.Context, []int64) ([]coordinatorStates, error) {
+		return []coordinatorStates{{Producers: []producerState{stateOf(records(6, 2, txn.CompleteCommit)[0])}}}, nil
+	})
+	if f.checkOnce(); len(f.written) != 1 || !f.written[0].Commit {
+		t.Errorf("wrote %+v", f.written)
 	}
 }
 
