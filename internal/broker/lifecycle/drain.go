@@ -47,7 +47,7 @@ func (w *drain) postpone(lease *replica.Lease, d *health.Decision) {
 		return
 	}
 	if w.resume == nil {
-		w.resume, w.deadline = lease.Suspend(), time.Now().Add(defaultSessionTimeout)
+		w.resume, w.deadline = lease.Suspend(), time.Now().Add(replica.DefaultSessionTimeout)
 	}
 	if time.Now().After(w.deadline) {
 		return

@@ -242,13 +242,16 @@ func (m *Manager) awaitShutdownApproval(ctx context.Context) bool {
 func (m *Manager) InSession() bool { return m.lease.InSession() }
 
 // renewLease counts the session from when the heartbeat was sent, because its response may have waited during a pause.
+//
+// Heartbeats stay frequent if only acks=1 rules out the short session, so that a pause can last almost a whole session.
 func (m *Manager) renewLease(sent time.Time, h controller.BrokerHeartbeat, r controller.HeartbeatReply) (soon bool) {
 	timeout := m.config().Member.SessionTimeout
 	if r.ShortSession {
 		timeout = 6 * active.ShortHeartbeatInterval // a short session lasts at least eight
 	}
-	return m.lease.Renew(replica.Heartbeat{Sent: sent, Expires: sent.Add(timeout), OfferedShort: h.ShortSession,
-		Short: r.ShortSession, Fenced: r.IsFenced, Committed: r.MetadataOffset, Applied: m.observer.Applied()})
+	interrupted := m.lease.Renew(replica.Heartbeat{Sent: sent, Expires: sent.Add(timeout), Short: r.ShortSession,
+		Committed: r.MetadataOffset, Applied: m.observer.Applied()})
+	return interrupted || r.ShortSession || m.config().Member.FastFailover && !h.ShortSession
 }
 
 // sinceLastHeartbeat returns the time since the last successful heartbeat.

@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/cluster/health"
 	"tidemark/internal/cluster/metadata/quorum"
 	"tidemark/internal/cluster/noderpc"
+	"tidemark/internal/cluster/replica"
 )
 
 // WatchdogOptions are the inputs of a [Watchdog].
@@ -55,9 +56,6 @@ type Watchdog struct {
 	drain     drain
 }
 
-// defaultSessionTimeout is assumed for the controllers, whose config a broker does not know.
-const defaultSessionTimeout = 9 * time.Second
-
 // StartWatchdog starts the checks. An idle disk is probed as often as Kafka writes its high watermarks, so that both
 // notice a failed disk equally soon.
 func StartWatchdog(o WatchdogOptions) *Watchdog {
@@ -65,7 +63,7 @@ func StartWatchdog(o WatchdogOptions) *Watchdog {
 	w := &Watchdog{o: o, id: c.NodeID, due: await.NewSignal(),
 		probes: prober{dirs: o.Dirs, metadataPath: o.Dirs.MetadataDir().Path,
 			interval: c.ReplicaHighWatermarkCheckpointInterval},
-		node: health.Node{ID: c.NodeID, FencedWithin: max(c.Member.SessionTimeout, defaultSessionTimeout) * 4 / 3}}
+		node: health.Node{ID: c.NodeID, FencedWithin: max(c.Member.SessionTimeout, replica.DefaultSessionTimeout) * 4 / 3}}
 	w.silent.Store(new([]int32))
 	askHealth.Handle(o.Mux, w.report)
 	askPing.Handle(o.Mux, func(context.Context, struct{}) (struct{}, error) { return struct{}{}, nil })

@@ -74,6 +74,9 @@ func (p *Partition) appendLocked(batch []byte, o AppendOptions) (commitlog.Appen
 	if o.AllInSync && !p.state.enoughInSync() {
 		return notAppended, ErrNotEnoughReplicas
 	}
+	if !o.AllInSync && p.tracker != nil && p.cluster != nil && p.cluster.Lease != nil {
+		p.cluster.Lease.useRegularSession()
+	}
 	defer p.beginWrite().End() // not before the lock, which a follower holds during a whole truncation
 	c := commitlog.AppendOptions{LeaderEpoch: p.state.LeaderEpoch, Origin: o.Origin,
 		TransactionVersion: o.TransactionVersion}

@@ -30,7 +30,7 @@ type Cluster struct {
 	// Settings is called when the broker's configs may have changed.
 	Settings func() Settings
 	Clock    func() time.Time
-	// Lease may be nil, in which case acks=1 never waits for a follower.
+	// Lease may be nil.
 	Lease *Lease
 	// Standby lets followers serve all consumer reads as if they were leaders.
 	Standby bool

@@ -18,7 +18,6 @@ import (
 type isrTracker struct {
 	leaderEpoch  int32
 	epochStart   int64 // see Partition.epochStart
-	awaitedEnd   int64 // the end of the last append with acks=1 that had to wait for a follower
 	followers    []follower
 	inFlight     *isrProposal // the proposal whose outcome is not known yet, or nil
 	backoffUntil time.Time    // no proposals before this time; set after a rejection
@@ -190,14 +189,9 @@ func (s *isrTracker) waitsFor(m isrInput, f *follower) bool {
 	return m.state.inSync(f.id) || s.inFlight != nil && s.inFlight.joining == f.id || f.aboutToJoin(m)
 }
 
-// lacking returns the followers that are in sync or about to be, and whose logs end before an offset.
-func (s *isrTracker) lacking(m isrInput, end int64) (ids []int32) {
-	for i := range s.followers {
-		if f := &s.followers[i]; f.end < end && s.waitsFor(m, f) {
-			ids = append(ids, f.id)
-		}
-	}
-	return ids
+// replicated reports whether the followers that are in sync, or about to be, have all records below an offset.
+func (s *isrTracker) replicated(m isrInput, end int64) bool {
+	return !slices.ContainsFunc(s.followers, func(f follower) bool { return f.end < end && s.waitsFor(m, &f) })
 }
 
 // lowWatermark returns the smallest log start offset of the leader and its unfenced followers.

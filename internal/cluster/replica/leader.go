@@ -66,7 +66,7 @@ func (p *Partition) raiseHighWatermark() bool {
 
 // fetchEffect is what a follower's fetch has done on the leader.
 type fetchEffect struct {
-	moved   bool // a watermark has risen, or an append with acks=1 may have waited for this fetch
+	moved   bool // a watermark has risen
 	changed bool // the follower's recorded position has changed
 	settled bool // repeating the fetch would only update the follower's timestamps
 }
@@ -87,7 +87,7 @@ func (p *Partition) noteFetch(r ReadRequest) (fetchEffect, error) {
 		return fetchEffect{}, ErrNotLeader
 	}
 	p.submit(p.tracker.expand(m, f, p.hw.Load()))
-	moved := p.raiseHighWatermark() || p.lowWatermark(m) > low || before.end < min(at.end, p.tracker.awaitedEnd)
+	moved := p.raiseHighWatermark() || p.lowWatermark(m) > low
 	return fetchEffect{moved: moved, changed: at != before, settled: p.tracker.settled(m, f, p.hw.Load())}, nil
 }
 

@@ -1,36 +1,26 @@
 package replica
 
-import (
-	"errors"
-	"time"
-)
+import "errors"
 
-// LeaderAck is an append that waits for its acknowledgment.
-type LeaderAck struct {
-	LeaderEpoch int32
-	LastOffset  int64
-	since       time.Time // when it began to wait for the followers
-}
-
-// Acknowledge is like [Partition.Replicated] for acks=1. The append must be [Partition.Flushed], and be on all in-sync
-// followers unless the [Lease] allows otherwise. min.insync.replicas does not apply.
+// Acknowledge is like [Partition.Replicated] for acks=1. The append only has to be [Partition.Flushed], unless the
+// [Lease] is interrupted. min.insync.replicas does not apply.
 //
 // Errors: ErrNotLeader, *logdir.OfflineError, ErrUnknownPartition when the partition was deleted.
-func (p *Partition) Acknowledge(a *LeaderAck) (bool, error) {
+func (p *Partition) Acknowledge(leaderEpoch int32, offset int64) (bool, error) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	done, err := p.flushed(a.LeaderEpoch, a.LastOffset)
+	done, err := p.flushed(leaderEpoch, offset)
 	switch {
 	case p.cluster == nil || p.cluster.Lease == nil:
 		return done, err
 	case errors.Is(err, ErrNotLeader) && p.offline == nil:
-		done, err = p.committedByNextLeader(a)
-	case !done || p.hw.Load() > a.LastOffset:
+		done, err = p.committedByNextLeader(leaderEpoch, offset)
+	case !done || p.hw.Load() > offset:
 		return done, err
 	case p.withdrawn.Load():
 		return false, ErrNotLeader
 	default:
-		done = p.acknowledgeUncommitted(a)
+		done = p.acknowledgeUncommitted(offset)
 	}
 	if !done && err == nil {
 		p.cluster.Lease.recheckSoon(p)
@@ -39,15 +29,14 @@ func (p *Partition) Acknowledge(a *LeaderAck) (bool, error) {
 }
 
 // acknowledgeUncommitted requires that the caller holds mu, and that the partition has a tracker.
-func (p *Partition) acknowledgeUncommitted(a *LeaderAck) bool {
+func (p *Partition) acknowledgeUncommitted(offset int64) bool {
 	p.hwMu.Lock()
 	defer p.hwMu.Unlock()
-	if p.hw.Load() > a.LastOffset {
+	if p.hw.Load() > offset {
 		return true
 	}
-	end := a.LastOffset + 1
-	if !p.cluster.Lease.allows(p, a, p.tracker.lacking(p.isrInput(), end)) {
-		p.tracker.awaitedEnd = max(p.tracker.awaitedEnd, end)
+	end := offset + 1
+	if !p.cluster.Lease.allows(p, p.tracker.replicated(p.isrInput(), end)) {
 		return false
 	}
 	p.acknowledgedEnd = max(p.acknowledgedEnd, end)
@@ -56,11 +45,11 @@ func (p *Partition) acknowledgeUncommitted(a *LeaderAck) bool {
 
 // committedByNextLeader waits until a former leader has truncated an append or has seen it committed. Producers with
 // acks=1 are not idempotent, so an error for a record that the next leader has would duplicate it. The caller holds mu.
-func (p *Partition) committedByNextLeader(a *LeaderAck) (bool, error) {
-	switch epoch, end := p.log.EpochEnd(a.LeaderEpoch); {
-	case epoch != a.LeaderEpoch || end <= a.LastOffset:
+func (p *Partition) committedByNextLeader(leaderEpoch int32, offset int64) (bool, error) {
+	switch epoch, end := p.log.EpochEnd(leaderEpoch); {
+	case epoch != leaderEpoch || end <= offset:
 		return false, ErrNotLeader
-	case p.hw.Load() > a.LastOffset:
+	case p.hw.Load() > offset:
 		return true, nil
 	case p.state.Leader < 0 || p.withdrawn.Load():
 		return false, ErrNotLeader
@@ -80,7 +69,7 @@ func (p *Partition) acknowledgedState() (replicated, committed bool) {
 	}
 	defer p.hwMu.Unlock()
 	committed = p.offline != nil || p.tracker == nil || p.hw.Load() >= min(p.acknowledgedEnd, p.log.EndOffset())
-	return committed || len(p.tracker.lacking(p.isrInput(), p.acknowledgedEnd)) == 0, committed
+	return committed || p.tracker.replicated(p.isrInput(), p.acknowledgedEnd), committed
 }
 
 // InCluster reports whether another broker could ever lead the partition. If not, an append needs

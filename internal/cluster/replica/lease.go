@@ -2,7 +2,6 @@ package replica
 
 import (
 	"maps"
-	"slices"
 	"time"
 
 	"tidemark/internal/base/locks"
@@ -10,19 +9,20 @@ import (
 )
 
 const (
-	// followerPatience is how long acks=1 waits for a follower before that follower counts as slow.
-	followerPatience = 50 * time.Millisecond
-	// slowPeriod is how long a follower then counts as slow.
-	slowPeriod = time.Second
+	// DefaultSessionTimeout is assumed for the controllers, whose config a broker does not know.
+	DefaultSessionTimeout = 9 * time.Second
+	// regularSessionPeriod is how long a broker keeps the regular session after a write with acks=0 or acks=1.
+	regularSessionPeriod = 10 * time.Minute
 	// recheckInterval is how often the waiting appends are checked while their partitions do not change.
 	recheckInterval = 20 * time.Millisecond
 )
 
-// Lease decides whether a broker may acknowledge a record with acks=1 that an in-sync follower lacks. A failover would
-// lose that record, so it may do so only where Kafka would not fail over either: during a regular session.
+// Lease keeps a broker from losing records with acks=1 in a failover that Kafka would not make. A broker that takes such
+// writes uses the regular session, and acknowledges them at once.
 //
-// With a short session, acks=1 therefore waits for the followers. If one is slow, the broker switches to a regular
-// session and stops waiting for it. It offers a short session again once those records are committed.
+// The lease is interrupted if the broker gives up leaderships, or if it still had a short session that may have expired.
+// An unreplicated append then waits until the broker knows which partitions it leads, or until Kafka would have replaced
+// it too.
 //
 // No method waits for a partition lock or a disk.
 type Lease struct {
@@ -32,71 +32,74 @@ type Lease struct {
 
 	mu           locks.Mutex // taken after Partition.hwMu
 	last         Heartbeat
-	fastFailover bool      // the controller has accepted the last offer of a short session
-	granted      bool      // until last.Expires
+	regularUntil time.Time // no short session is offered before this time
 	suspensions  int       // see Suspend
-	interrupted  time.Time // when the broker may last have lost leaderships
+	interrupted  time.Time // since when the broker may have lost leaderships without knowing it, or zero
 	required     int64     // the metadata offset that shows those losses
 
-	slowUntil   map[int32]time.Time     // by follower
 	uncommitted map[*Partition]struct{} // may have acknowledged records above the high watermark
 	waiting     map[*Partition]struct{} // have appends that wait; nil unless a recheck is scheduled
 }
 
 // Heartbeat is the outcome of a successful heartbeat.
 type Heartbeat struct {
-	Sent, Expires       time.Time // the controller does not end the session before Expires
-	OfferedShort, Short bool
-	Fenced              bool
+	Sent, Expires time.Time // the controller does not end the session before Expires
+	Short         bool
 	// Committed is the controller's metadata offset, or 0 if it is unknown. Applied is the broker's.
 	Committed, Applied int64
 }
 
-// NewLease returns a lease that is not granted yet. The clock must be monotonic, and heartbeatNow must not block.
+// NewLease returns the lease of a broker. The clock must be monotonic, and heartbeatNow must not block.
 func NewLease(clock func() time.Time, timer Timer, heartbeatNow func()) *Lease {
-	return &Lease{clock: clock, timer: timer, heartbeatNow: heartbeatNow, slowUntil: map[int32]time.Time{},
-		uncommitted: map[*Partition]struct{}{}}
+	return &Lease{clock: clock, timer: timer, heartbeatNow: heartbeatNow, uncommitted: map[*Partition]struct{}{}}
 }
 
-// OfferShortSession reports whether the next heartbeat may offer a short session. The lease ends first if the
-// controller is expected to accept.
-func (l *Lease) OfferShortSession() bool {
+// useRegularSession records a write to a replicated partition whose producer does not wait for the followers.
+func (l *Lease) useRegularSession() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.clock()
-	maps.DeleteFunc(l.slowUntil, func(_ int32, until time.Time) bool { return now.After(until) })
+	if now.After(l.regularUntil) {
+		l.heartbeatNow()
+	}
+	l.regularUntil = now.Add(regularSessionPeriod)
+}
+
+// OfferShortSession reports whether the next heartbeat may offer a short session.
+func (l *Lease) OfferShortSession() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	maps.DeleteFunc(l.uncommitted, func(p *Partition, _ struct{}) bool {
 		_, committed := p.acknowledgedState()
 		return committed
 	})
-	if !l.fastFailover {
-		return true
-	}
-	offer := len(l.slowUntil)+len(l.uncommitted) == 0
-	l.granted = l.granted && !offer
-	return offer
+	return l.clock().After(l.regularUntil) && len(l.uncommitted) == 0
 }
 
-// Renew records a heartbeat, and reports whether the next one should follow soon.
+// Renew records a heartbeat, and reports whether the lease is still interrupted.
 //
 // The first heartbeat after a pause unfences the broker, and its response does not show that the leaderships have
-// moved. So the lease returns only with a later heartbeat, once the broker has applied the metadata of the first.
-func (l *Lease) Renew(h Heartbeat) (soon bool) {
+// moved. So an interruption ends only with a later heartbeat, once the broker has applied the metadata of the first.
+func (l *Lease) Renew(h Heartbeat) (interrupted bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if h.OfferedShort {
-		l.fastFailover = h.Short
-	}
-	if h.Fenced {
-		l.interrupted = h.Sent
-	}
-	continuous := l.last.Sent.After(l.interrupted) && l.clock().Before(l.last.Expires)
-	if !continuous {
+	if l.checkInterrupted() && !l.last.Sent.After(l.interrupted) {
 		l.required = h.Committed
+	} else if h.Applied >= l.required {
+		l.interrupted = time.Time{}
 	}
-	current := continuous && h.Applied >= l.required
-	l.last, l.granted = h, current && !h.Short
-	return l.fastFailover || !current && !h.Fenced
+	l.last = h
+	return l.checkInterrupted()
+}
+
+// checkInterrupted records the expiry of a short session, and reports whether the lease is interrupted. The caller holds
+// mu.
+func (l *Lease) checkInterrupted() bool {
+	now := l.clock()
+	if l.last.Short && now.After(l.last.Expires) && l.last.Sent.After(l.interrupted) {
+		l.interrupted = l.last.Sent
+	}
+	return now.Before(l.interrupted.Add(DefaultSessionTimeout))
 }
 
 // InSession reports whether the last heartbeat is so recent that the broker's session cannot have expired.
@@ -115,7 +118,7 @@ func (l *Lease) Suspend() (resume func()) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.suspensions--
-		l.granted, l.interrupted = false, l.clock()
+		l.interrupted = l.clock()
 		l.heartbeatNow()
 	}
 }
@@ -140,23 +143,11 @@ func (l *Lease) Idle() bool {
 	return l.waiting == nil
 }
 
-// allows reports whether an uncommitted append may be acknowledged although the given followers lack it.
-func (l *Lease) allows(p *Partition, a *LeaderAck, lacking []int32) bool {
+// allows reports whether an uncommitted append may be acknowledged.
+func (l *Lease) allows(p *Partition, replicated bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	now := l.clock()
-	if a.since.IsZero() {
-		a.since = now
-	}
-	awaited := func(id int32) bool { return l.fastFailover && now.After(l.slowUntil[id]) }
-	for _, id := range lacking {
-		if awaited(id) && now.Sub(a.since) >= followerPatience {
-			l.slowUntil[id] = now.Add(slowPeriod)
-			l.heartbeatNow()
-		}
-	}
-	valid := l.granted && l.suspensions == 0 && now.Before(l.last.Expires)
-	if len(lacking) > 0 && (!valid || slices.ContainsFunc(lacking, awaited)) {
+	if !replicated && (l.suspensions > 0 || l.checkInterrupted()) {
 		return false
 	}
 	l.uncommitted[p] = struct{}{}

@@ -34,8 +34,8 @@ const (
 	idProduceVersion     = 13 // topics by id
 )
 
-// minLeaderAckTimeout outlasts a controller failover. Kafka ignores the timeout with acks=1, so clients may send any.
-const minLeaderAckTimeout = 5 * time.Second
+// minLeaderAckTimeout outlasts an interrupted lease. Kafka ignores the timeout with acks=1, so clients may send any.
+const minLeaderAckTimeout = replica.DefaultSessionTimeout
 
 // produceState is the state of one produce request.
 type produceState struct {
@@ -47,10 +47,11 @@ type produceState struct {
 }
 
 type pendingAppend struct {
-	partition *replica.Partition
-	replica.LeaderAck
-	result  *protocol.ProducePartitionResponse
-	settled bool // result is final
+	partition   *replica.Partition
+	leaderEpoch int32
+	lastOffset  int64
+	result      *protocol.ProducePartitionResponse
+	settled     bool // result is final
 }
 
 func (a *API) produce(c *call) {
@@ -227,7 +228,7 @@ func (a *API) acknowledge(p *produceState) {
 // expireAppend completes an append after the request's timeout or at shutdown. As in Kafka, these end only the wait for
 // the followers, not the wait for the leader's flush.
 func (a *API) expireAppend(p *produceState, one *pendingAppend) {
-	one.partition.AwaitFlushed(p.c.ctx, one.LeaderEpoch, one.LastOffset)
+	one.partition.AwaitFlushed(p.c.ctx, one.leaderEpoch, one.lastOffset)
 	if !a.settle(p, one) {
 		one.result.ErrorCode = a.reportError(p.c, kerr.RequestTimedOut)
 	}
@@ -245,9 +246,9 @@ func (a *API) settle(p *produceState, one *pendingAppend) bool {
 	var done bool
 	var err error
 	if p.request.Acks == acksLeader {
-		done, err = one.partition.Acknowledge(&one.LeaderAck)
+		done, err = one.partition.Acknowledge(one.leaderEpoch, one.lastOffset)
 	} else {
-		done, err = one.partition.Replicated(one.LeaderEpoch, one.LastOffset)
+		done, err = one.partition.Replicated(one.leaderEpoch, one.lastOffset)
 	}
 	if err != nil {
 		one.result.ErrorCode = a.reportError(p.c, err)
@@ -343,8 +344,7 @@ func (p *produceState) append(partition *replica.Partition, batch []byte, verifi
 		result.ErrorCode = kerr.DuplicateSequenceNumber.Code // clients report success without an offset
 	}
 	if p.request.Acks == acksAll || info.FlushDeferred || partition.InCluster() {
-		ack := replica.LeaderAck{LeaderEpoch: info.LeaderEpoch, LastOffset: info.LastOffset}
-		p.appended = append(p.appended, pendingAppend{partition, ack, result, false})
+		p.appended = append(p.appended, pendingAppend{partition, info.LeaderEpoch, info.LastOffset, result, false})
 	}
 	return nil
 }
