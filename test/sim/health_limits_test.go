@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"tidemark/test/harness/cluster"
 	"tidemark/test/harness/must"
 )
@@ -58,4 +60,32 @@ func TestRetentionFreesTheFullDiskOfAFollower(t *testing.T) {
 		c.CreateTopic(t, "sole", nil, []int32{3}) // keeps the broker unfenced
 		test(t, c)
 	}})
+}
+
+// All disks have the same fault and recover together, at a different point between two checks in each round.
+func TestNodeStaysAfterItsDiskHasRecovered(t *testing.T) {
+	all := scenarios{}
+	for name, fault := range map[string]func(*cluster.Node){
+		"slow": func(n *cluster.Node) { n.SlowDisk(2 * time.Second) },
+		"hung": func(n *cluster.Node) { n.HangDisk() },
+		"full": func(n *cluster.Node) { n.FillDisk() },
+	} {
+		all[name] = func(t *testing.T, c *cluster.Cluster) {
+			write, client := healthWriter(t, c, nil), c.Client(t, kgo.MetadataMinAge(100*time.Millisecond))
+			for round := range 8 {
+				for _, n := range c.Brokers {
+					fault(n)
+					client.Produce(t.Context(), &kgo.Record{Topic: healthTopic, Partition: n.ID - 1}, nil)
+				}
+				time.Sleep(3*time.Second + time.Duration(round)*430*time.Millisecond)
+				for _, n := range c.Brokers {
+					n.HealDisk()
+				}
+				time.Sleep(3 * time.Second)
+				write(5 * time.Second)
+			}
+			wantNoneAside(t, c.Brokers...)
+		}
+	}
+	runEach(t, healthOptions, all)
 }

@@ -85,22 +85,31 @@ func (p *prober) begin(d *probedDisk) {
 		})
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		d.state.EndProbe(full && d.hasLogs) // the metadata log has reserved space
+		full = full && d.hasLogs // the metadata log has reserved space
+		d.state.EndProbe(full, p.dirs.Logs().Writes.Stalled())
 		close(d.done)
 	})
 }
 
-// probeNow probes all directories, and reports whether that was quick.
+// recheck returns the summary after a new probe. The other nodes probe their disks when they are asked, so a node that
+// compared their reports with an older result of its own would step aside although its disk has recovered too.
+func (p *prober) recheck(ctx context.Context) diskSummary {
+	p.probeNow(ctx)
+	return p.summary()
+}
+
+// probeNow probes all directories, and reports whether that was quick. It does not wait for a probe that is late already.
 func (p *prober) probeNow(ctx context.Context) (quick bool) {
 	ctx, cancel := context.WithTimeout(ctx, health.Tick)
 	defer cancel()
 	var probes []chan struct{}
-	quick = true
 	p.mu.Lock()
 	for _, d := range p.disks {
-		p.begin(d)
-		probes, quick = append(probes, d.done), quick && d.state.Pending() <= health.Tick
+		if p.begin(d); d.state.Pending() <= health.Tick {
+			probes = append(probes, d.done)
+		}
 	}
+	quick = len(probes) == len(p.disks)
 	p.mu.Unlock()
 	for _, done := range probes {
 		select {

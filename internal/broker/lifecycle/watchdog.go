@@ -117,15 +117,22 @@ func (w *Watchdog) decide(ctx context.Context) {
 
 func (w *Watchdog) step(ctx context.Context) {
 	disks, m := w.probes.summary(), w.o.Broker
-	in := health.Input{Disk: disks.problem, Dir: disks.dir, FullDirs: disks.full, HasRoom: disks.hasRoom,
-		WritableDirs: disks.writable}
 	if c := w.o.Controller; c != nil && disks.metadataStalled && c.Status().Leader == w.id {
-		c.Yield(ctx, w.healthyVoters(ctx, disks.problem))
+		successors := w.healthyVoters(ctx, disks.problem)
+		if disks = w.probes.recheck(ctx); disks.metadataStalled {
+			c.Yield(ctx, successors)
+		}
 	}
+	var in health.Input
 	if m != nil {
 		in.Peers = w.askBrokers(ctx, disks.problem == "")
+		if disks.problem != "" {
+			disks = w.probes.recheck(ctx)
+		}
 		in.View, in.Applied, in.NoController = w.view, m.observer.Applied(), m.heartbeatsOverdue()
 	}
+	in.Disk, in.Dir, in.FullDirs, in.HasRoom = disks.problem, disks.dir, disks.full, disks.hasRoom
+	in.WritableDirs = disks.writable
 	if ctx.Err() != nil {
 		return
 	}

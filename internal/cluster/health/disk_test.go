@@ -37,11 +37,11 @@ func TestOnlyADiskWithoutProgressIsHung(t *testing.T) {
 	if slow.Problem() != SlowDisk || hung.Problem() != HungDisk {
 		t.Fatalf("got %q and %q", slow.Problem(), hung.Problem())
 	}
-	if hung.EndProbe(false); hung.Problem() != SlowDisk || !hung.Tick(Activity{}) {
+	if hung.EndProbe(false, false); hung.Problem() != SlowDisk || !hung.Tick(Activity{}) {
 		t.Error("a late probe counts as a recovery, or no other follows")
 	}
 	hung.BeginProbe()
-	if hung.EndProbe(false); hung.Problem() != "" {
+	if hung.EndProbe(false, false); hung.Problem() != "" {
 		t.Errorf("%q after a quick probe", hung.Problem())
 	}
 }
@@ -50,7 +50,7 @@ func TestWorkingDiskIsProbedRarely(t *testing.T) {
 	d, probes := Disk{Interval: 5 * time.Second}, 0
 	for range time.Minute / Tick {
 		if d.Tick(Activity{Completed: true}) && d.BeginProbe() {
-			d.EndProbe(false)
+			d.EndProbe(false, false)
 			probes++
 		}
 	}
@@ -67,5 +67,18 @@ func TestDiskThatCompletesAppendsIsNotHung(t *testing.T) {
 	}
 	if d.Problem() != SlowDisk {
 		t.Errorf("got %q", d.Problem())
+	}
+}
+
+func TestDiskRecoversOnlyWhenItsStalledAppendHasEnded(t *testing.T) {
+	var d Disk
+	for range hungAfter / Tick {
+		d.Tick(Activity{Stalled: true})
+	}
+	for _, stalled := range []bool{true, false} {
+		d.BeginProbe()
+		if d.EndProbe(false, stalled); (d.Problem() == SlowDisk) != stalled {
+			t.Errorf("stalled %t: got %q", stalled, d.Problem())
+		}
 	}
 }

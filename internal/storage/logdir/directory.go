@@ -49,7 +49,7 @@ type directory struct {
 	// even if it has free bytes.
 	full       atomic.Bool
 	rejected   atomic.Bool // see Manager.NoteFull
-	probedFull bool        // the result of the last probe
+	probedFull bool        // the last probe found too little free space
 	// syncDeferred is set during log recovery if syncs are deferred to Manager.syncRecoveries.
 	syncDeferred bool
 

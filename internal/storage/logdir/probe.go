@@ -55,13 +55,13 @@ func (k Disk) Probe(progress func()) (full bool) {
 	if err != nil && !commitlog.IsFull(err) {
 		k.m.fail(d, fmt.Errorf("the directory is not writable: %w", err))
 	}
-	full = d.rejected.Swap(false) || vfs.IsFull(err) || d.full.Load()
-	if !full && d.probedFull {
+	// If the last probe found no space, an append may have been rejected before space was freed.
+	full = d.rejected.Swap(false) && !d.probedFull || vfs.IsFull(err) || d.full.Load()
+	if full || d.probedFull {
 		total, usable, _ := k.m.Space(d.path)
-		full = total > 0 && usable < minFreeBytes
+		d.probedFull = total > 0 && usable < minFreeBytes
 	}
-	d.probedFull = full
-	return full
+	return full || d.probedFull
 }
 
 func (d *directory) probe(progress func()) error {
@@ -115,8 +115,11 @@ func (w Write) End() {
 // Sample reports whether any append has completed since the previous call, and whether one has been running since
 // before it. Calls must not overlap.
 func (w *Writes) Sample() (completed, stalled bool) {
-	if stalled = w.running[(w.generation.Load()+1)%2].Load() > 0; !stalled {
+	if stalled = w.Stalled(); !stalled {
 		w.generation.Add(1)
 	}
 	return w.completed.Swap(false), stalled
 }
+
+// Stalled reports whether an append that [Writes.Sample] has seen is still running.
+func (w *Writes) Stalled() bool { return w.running[(w.generation.Load()+1)%2].Load() > 0 }

@@ -57,7 +57,6 @@ func (s *injection) failSyncs() {
 // and expiring, as in Kafka.
 func (s *injection) advanceClock() {
 	c, t := s.Cluster, s.t
-	time.Sleep(5 * time.Second) // a leader may still step aside because of the previous fault
 	s.awaitReplicas()
 	for _, w := range s.workloads() {
 		assignment := c.assignment(t, w.Topic)
