@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/broker/access"
 	"tidemark/internal/broker/budget"
 	"tidemark/internal/broker/listeners"
@@ -21,6 +22,7 @@ import (
 	"tidemark/internal/observe/monitor"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/security/quota"
+	"tidemark/internal/serve/server"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/index"
@@ -67,6 +69,9 @@ type baseNode struct {
 	logMetrics    commitlog.Metrics
 
 	metadataRepairs atomic.Int64
+
+	controllerServer *server.Server // set by serveQuorum
+	limiting         locks.Mutex    // serializes setLimits
 }
 
 // schedulerThreads limits how many background tasks run at once. It is Kafka's default for background.threads.

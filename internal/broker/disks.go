@@ -176,7 +176,3 @@ func (d *disks) assignments(image func() *metadata.Image) func(kafka.TopicPartit
 		return a
 	}
 }
-
-func fixedImage(image *metadata.Image) func() *metadata.Image {
-	return func() *metadata.Image { return image }
-}

@@ -34,6 +34,7 @@ func unmountedPartition(t *testing.T) (dir string, mount func()) {
 	return dir, func() { brokertest.Rename(t, target+".aside", target) }
 }
 
+// In a cluster, a broken link counts as a lost log instead.
 func TestLinkedPartitionIsServedOnceMounted(t *testing.T) {
 	t.Parallel()
 	dir, mount := unmountedPartition(t)
@@ -60,6 +61,10 @@ func TestLinkedPartitionIsServedOnceMounted(t *testing.T) {
 // If a topic is deleted and created again while its disk is away, the old records are kept but not served.
 func TestLinkToAnEarlierTopicBecomesStray(t *testing.T) {
 	t.Parallel()
+	brokertest.InBothRoles(t, testLinkToAnEarlierTopicBecomesStray)
+}
+
+func testLinkToAnEarlierTopicBecomesStray(t *testing.T) {
 	dir, mount := unmountedPartition(t)
 	b := brokertest.Start(t, dir, nil)
 	c := brokertest.LedgerClient(t, b)

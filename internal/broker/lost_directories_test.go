@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/test/harness/brokertest"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -43,7 +44,11 @@ func TestOneDiskOfTwoIsLost(t *testing.T) {
 		}}},
 		{name: "no access", disk: &brokertest.BrokenDisk{Err: syscall.EACCES, Only: func(faultfs.Op) bool { return true }}},
 	} {
-		t.Run(c.name, c.check)
+		if c.disk == nil { // as in Kafka, a node in a cluster does not start with an unformatted directory
+			t.Run(c.name, c.check)
+		} else {
+			t.Run(c.name, func(t *testing.T) { brokertest.InBothRoles(t, c.check) })
+		}
 	}
 }
 
@@ -52,6 +57,7 @@ func (c lossCase) check(t *testing.T) {
 	fsys, aside := vfs.OS(), d.Second+".aside"
 	if c.disk != nil {
 		c.disk.Below = d.Second
+		c.disk.Well.Store(false)
 		fsys = faultfs.Wrap(fsys, c.disk)
 	} else {
 		brokertest.Rename(t, d.Second, aside)
@@ -75,7 +81,10 @@ func (c lossCase) check(t *testing.T) {
 		}
 		brokertest.Rename(t, aside, d.Second)
 	}
-	b.Dirs().RetryOffline()
+	if b.Dirs().RetryOffline(); brokertest.InClusterRole(t) { // only a new registration can add a directory
+		brokertest.Stop(t, b)
+		b = must.Value(brokertest.StartOn(t, fsys, false, d.First, d.Second))
+	}
 	client := brokertest.LedgerClient(t, b)
 	client.AwaitLeaders(t, "a", 4)
 	for _, p := range d.OnSecond {

@@ -43,10 +43,16 @@ func moveEverything(t *testing.T, b *broker.Broker, dir string) {
 // A compacted topic and the topics of both coordinators move while transactions are open, commit and abort.
 func TestTransactionsAndOffsetsDuringMoves(t *testing.T) {
 	t.Parallel()
+	brokertest.InBothRoles(t, testTransactionsAndOffsetsDuringMoves)
+}
+
+func testTransactionsAndOffsetsDuringMoves(t *testing.T) {
 	dirs := []string{t.TempDir(), t.TempDir()}
 	settings := map[string]string{"log.cleanup.policy": "compact", "log.roll.ms": "20", "log.cleaner.backoff.ms": "5",
 		"log.cleaner.min.cleanable.ratio": "0", "offsets.topic.num.partitions": "1",
-		"transaction.state.log.num.partitions": "1", "log.segment.delete.delay.ms": "0"}
+		"transaction.state.log.num.partitions": "1", "log.segment.delete.delay.ms": "0",
+		"offsets.topic.replication.factor": "1", "transaction.state.log.replication.factor": "1",
+		"transaction.state.log.min.isr": "1"}
 	b := brokertest.Start(t, strings.Join(dirs, ","), settings)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
@@ -87,6 +93,10 @@ func TestTransactionsAndOffsetsDuringMoves(t *testing.T) {
 
 func TestDirectoryIsChosenBeforeThePartitionExists(t *testing.T) {
 	t.Parallel()
+	brokertest.InBothRoles(t, testDirectoryIsChosenBeforeThePartitionExists)
+}
+
+func testDirectoryIsChosenBeforeThePartitionExists(t *testing.T) {
 	first, second := t.TempDir(), t.TempDir()
 	b := brokertest.Start(t, first+","+second, nil)
 	admin, request := kadm.NewClient(brokertest.Client(t, b)), kadm.AlterReplicaLogDirsReq{}
@@ -104,6 +114,10 @@ func TestDirectoryIsChosenBeforeThePartitionExists(t *testing.T) {
 // The full disk also holds the metadata, and the broker starts on it, so both logs are in memory.
 func TestMoveOffAFullDisk(t *testing.T) {
 	t.Parallel()
+	brokertest.InBothRoles(t, testMoveOffAFullDisk)
+}
+
+func testMoveOffAFullDisk(t *testing.T) {
 	first, second := t.TempDir(), t.TempDir()
 	b := brokertest.Start(t, first+","+second, nil)
 	brokertest.ProduceValues(t, brokertest.Client(t, b, kgo.AllowAutoTopicCreation()), "a", 0, 3)
@@ -112,7 +126,7 @@ func TestMoveOffAFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	full := faultfs.Wrap(vfs.OS(), faultfs.Func(func(op faultfs.Op, name string) error {
-		if op == faultfs.WriteAt && strings.HasPrefix(name, first) {
+		if op == faultfs.WriteAt && strings.HasPrefix(name, first) && !brokertest.UsesReserve(t, name) {
 			return syscall.ENOSPC
 		}
 		return nil

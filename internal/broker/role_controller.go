@@ -71,6 +71,7 @@ func (r *controllerRole) start(ctx context.Context) error {
 	node.Subscribe(func(d *metadata.Delta, image *metadata.Image) {
 		if len(d.Configs()) > 0 || d.FeaturesChanged() {
 			r.settings.Apply(image)
+			r.scheduler.Soon(r.limitControllerConnections)
 		}
 		r.quotas.Apply(image)
 	})

@@ -69,12 +69,21 @@ func (s *brokerService) serve(ctx context.Context) error {
 	return nil
 }
 
-// limitConnections applies the connection limits from configs and quotas. Resolving host names takes time, so it reads
-// the configs under the lock; otherwise a slow call could overwrite newer limits.
-func (s *brokerService) limitConnections() {
-	s.limiting.Lock()
-	defer s.limiting.Unlock()
-	s.server.SetLimits(s.base.fds.ConnectionLimits(s.base.opts.Network, s.base.settings.Node(), s.o.metadata.Image()))
+func (s *brokerService) limitConnections() { s.base.setLimits(s.server, s.o.metadata.Image) }
+
+// limitControllerConnections does nothing on a node that serves no controller listener. IP quotas do not apply there.
+func (b *baseNode) limitControllerConnections() {
+	if b.controllerServer != nil {
+		b.setLimits(b.controllerServer, metadata.NewImage)
+	}
+}
+
+// setLimits applies the connection limits from configs and quotas. Resolving host names takes time, so it reads the
+// configs under the lock; otherwise a slow call could overwrite newer limits.
+func (b *baseNode) setLimits(s *server.Server, quotas func() *metadata.Image) {
+	b.limiting.Lock()
+	defer b.limiting.Unlock()
+	s.SetLimits(b.fds.ConnectionLimits(b.opts.Network, b.settings.Node(), quotas()))
 }
 
 // serveQuorum joins the quorum and starts serving the controller listeners. They have a separate server, so that
@@ -89,6 +98,7 @@ func serveQuorum(b *baseNode, clusterID string, c *control.Controller, rpc api.N
 	if err != nil {
 		return nil, err
 	}
+	b.controllerServer = s
 	node.Subscribe(b.metrics.CountElections(func() bool { return node.ActiveController() != nil }))
 	node.Start(handler.LocalClient(), handler.Versions().Ranges())
 	b.stops.add(stopController, withDrainTimeout(node.Resign))

@@ -2,9 +2,9 @@ package broker
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
-	"tidemark/internal/base/locks"
 	"tidemark/internal/broker/access"
 	"tidemark/internal/broker/budget"
 	"tidemark/internal/broker/coordination"
@@ -50,13 +50,13 @@ type brokerService struct {
 	coordinators *coordination.Coordinators
 	replicas     *replica.Manager
 	deletions    incident.DeletionLog
+	// applied is the image that the partitions follow. The image of o.metadata can be ahead of it.
+	applied atomic.Pointer[metadata.Image]
 
 	// Set by serve.
 	gate   *submitGate
 	api    *api.API
 	server *server.Server
-
-	limiting locks.Mutex // serializes limitConnections
 }
 
 // checkService runs the checks common to all roles that own partitions, and applies the configs of the expected
@@ -73,7 +73,7 @@ func checkPartitions(b *baseNode, dirs *disks, expected *metadata.Image) error {
 	if err := b.settings.ApplyAtStartup(expected); err != nil {
 		return err
 	}
-	if err := dirs.Logs().CheckPartitionDirs(dirs.assignments(fixedImage(expected))); err != nil {
+	if err := dirs.Logs().CheckPartitionDirs(dirs.assignments(func() *metadata.Image { return expected })); err != nil {
 		return err
 	}
 	access.WarnOfUsers(b.log, b.settings.Node(), expected)
@@ -118,7 +118,8 @@ func (s *brokerService) Replicas() *replica.Manager { return s.replicas }
 
 // Load implements lifecycle.Partitions.
 func (s *brokerService) Load(ctx context.Context, image *metadata.Image) error {
-	return s.dirs.load(ctx, fixedImage(image))
+	s.applied.Store(image)
+	return s.dirs.load(ctx, s.applied.Load)
 }
 
 // Follow applies a new image. Configs come first, because new partitions are opened with them.
@@ -127,6 +128,7 @@ func (s *brokerService) Follow(d *metadata.Delta, image *metadata.Image) {
 	if len(d.Configs()) > 0 || d.FeaturesChanged() {
 		s.applyConfigs(image)
 	}
+	s.applied.Store(image)
 	b.settings.WarnOfFlushMs(image, d.Configs())
 	deadletter.WarnOfProblems(b.log, image, b.settings.Node(), d.Configs())
 	s.deletions.Follow(d, b.opts.Clock())
@@ -161,6 +163,7 @@ func (s *brokerService) reconfigure() {
 	b.listeners.Reconfigure()
 	b.scheduler.Soon(func() {
 		s.limitConnections()
+		b.limitControllerConnections()
 		s.dirs.broker.AnnounceCordoned()
 	})
 }

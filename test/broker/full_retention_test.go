@@ -100,20 +100,13 @@ func (f meteredFile) Close() error {
 	return f.File.Close()
 }
 
-// On a full disk, a single node accepts changes of retention.ms. They survive a restart, and they free space.
+// On a full disk, a node accepts changes of retention.ms. They survive a restart, and they free space.
 func TestRetentionFreesAFullDisk(t *testing.T) {
 	t.Parallel()
-	metered := &meteredDisk{FS: vfs.NewMem(), free: meteredDiskBytes}
-	disks := map[string]smallDisk{"simulated": {dir: "/", fsys: metered, fill: metered.fill}}
-	if small, ok := mountSmall(t); ok {
-		disks["tmpfs"] = small
-	}
-	for name, disk := range disks {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			checkRetentionFrees(t, disk)
-		})
-	}
+	onSmallDisks(t, func(*testing.T) smallDisk {
+		metered := &meteredDisk{FS: vfs.NewMem(), free: meteredDiskBytes}
+		return smallDisk{dir: "/", fsys: metered, fill: metered.fill}
+	}, checkRetentionFrees)
 }
 
 func checkRetentionFrees(t *testing.T, d smallDisk) {

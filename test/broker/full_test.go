@@ -40,7 +40,7 @@ func fullByCalls(t *testing.T) smallDisk {
 		}
 		_, err := os.Stat(name)
 		made := (op == faultfs.Open || op == faultfs.MkdirAll) && errors.Is(err, fs.ErrNotExist) && isWritten(name)
-		if !full.Load() || op != faultfs.WriteAt && !made {
+		if !full.Load() || op != faultfs.WriteAt && !made || brokertest.UsesReserve(t, name) {
 			return nil
 		}
 		return &fs.PathError{Op: string(op), Path: name, Err: syscall.ENOSPC}
@@ -62,16 +62,19 @@ func isWritten(name string) bool {
 // it accepts records again and has lost nothing.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
-	disks := map[string]smallDisk{"calls that fail": fullByCalls(t)}
-	if small, ok := mountSmall(t); ok {
-		disks["a file system of 16 MB"] = small
-	}
-	for name, disk := range disks {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			checkFullDisk(t, disk)
-		})
-	}
+	onSmallDisks(t, fullByCalls, checkFullDisk)
+}
+
+// onSmallDisks runs a check in both roles, on a simulated disk and, if possible, on a real one.
+func onSmallDisks(t *testing.T, simulated func(*testing.T) smallDisk, check func(*testing.T, smallDisk)) {
+	brokertest.InBothRoles(t, func(t *testing.T) {
+		t.Parallel()
+		check(t, simulated(t))
+		if small, ok := mountSmall(t); ok {
+			t.Log("on a file system of 16 MB")
+			check(t, small)
+		}
+	})
 }
 
 func startFull(t *testing.T, d smallDisk, more map[string]string) (*broker.Broker, *ledger.Client) {
@@ -98,7 +101,9 @@ func checkFullDisk(t *testing.T, d smallDisk) {
 	}
 	d.fill(t)
 	brokertest.Stop(t, b)
-	d.fill(t)
+	if !brokertest.InClusterRole(t) { // a voter needs the space that its reserve has released
+		d.fill(t)
+	}
 
 	b, c = startFull(t, d, nil)
 	c.AwaitLeaders(t, "a", 1)

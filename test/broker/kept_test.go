@@ -25,6 +25,10 @@ import (
 // The disk fills up without notice, as it does between two checks of its free space.
 func TestDeletedTopicsGoBeforeAWriteFails(t *testing.T) {
 	t.Parallel()
+	brokertest.InBothRoles(t, testDeletedTopicsGoBeforeAWriteFails)
+}
+
+func testDeletedTopicsGoBeforeAWriteFails(t *testing.T) {
 	var full atomic.Bool
 	dir, log := t.TempDir(), new(brokertest.SharedLog)
 	o := broker.Options{Properties: map[string]string{"log.dirs": dir, "listeners": "PLAINTEXT://127.0.0.1:0",
@@ -34,7 +38,7 @@ func TestDeletedTopicsGoBeforeAWriteFails(t *testing.T) {
 		if op == faultfs.Remove && strings.HasSuffix(name, "-delete") {
 			full.Store(false)
 		}
-		if op == faultfs.WriteAt && full.Load() {
+		if op == faultfs.WriteAt && full.Load() && !brokertest.UsesReserve(t, name) {
 			return &fs.PathError{Op: "write", Path: name, Err: syscall.ENOSPC}
 		}
 		return nil

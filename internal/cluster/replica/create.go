@@ -87,12 +87,12 @@ func (m *Manager) getOrCreate(a *applyState, tp metadata.LocalPartition) (*Parti
 	}
 	p = newPartition(tp.Topic.Name, tp.Topic.ID, tp.ID, m.opts.NodeID)
 	p.cluster, p.dirs, p.readers, p.pool, p.admit = m.cluster, m.opts.Dirs, m.readers, m.pool, m.opts.Admit
-	p.logger = m.opts.Logger
+	p.logger, p.config = m.opts.Logger, m.config(a, tp.Topic.Name)
 	log, err := a.created[name].Log, a.created[name].Err
 	var offline *logdir.OfflineError
 	switch {
 	case errors.As(err, &offline) || errors.Is(err, logdir.ErrNoDirectory):
-		p.offline, p.config = err, m.config(a, tp.Topic.Name)
+		p.offline = err
 		m.createLater(p, err)
 	case err != nil:
 		return nil, fmt.Errorf("create log of %s: %w", name, err)

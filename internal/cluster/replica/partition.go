@@ -40,7 +40,7 @@ type Partition struct {
 	log   *commitlog.Log
 	// offline is the reason why the log is unavailable, or nil.
 	offline error
-	// config is kept to create the log later, if the disk was full.
+	// config is kept for a log that is created or reopened later, as after a full disk.
 	config TopicConfig
 	// epochStart is the log end offset at which this broker became leader in the current epoch, so it never exceeds the
 	// log end offset. While hw is below it, the previous leader may have exposed a higher high watermark, so consumers
@@ -225,6 +225,7 @@ func (p *Partition) reopen(log *commitlog.Log, checkpointed int64) error {
 	defer p.notify()
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	log.UpdateConfig(p.config.Log) // it may have changed while the log was being opened
 	p.useLog(log, max(checkpointed, p.hw.Load()))
 	if err := p.takeRole(noState(), p.state); err != nil {
 		return err

@@ -40,6 +40,8 @@ type AssignFunc func(tp kafka.TopicPartition, topicID kafka.UUID) Assignment
 // If the checkpoints or logs of a directory cannot be read, only that directory goes offline. Load fails if no
 // directory remains online, if a subdirectory is not named like a partition (*NameError), or if a partition is in two
 // directories and the metadata does not decide between them.
+//
+// The manager keeps assign for moves and for logs that it opens later, so assign must follow the metadata.
 func (m *Manager) Load(ctx context.Context, assign AssignFunc) error {
 	start := m.opts.Clock()
 	m.assign = assign

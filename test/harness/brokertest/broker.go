@@ -45,7 +45,11 @@ func Stop(t *testing.T, b *broker.Broker) {
 // Client returns a client that is closed at the end of the test.
 func Client(t *testing.T, b *broker.Broker, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(b.Addresses()...), kgoDialer(t)}, opts...)...)
+	seeds := b.Addresses()
+	if InClusterRole(t) {
+		seeds = seeds[:1] // the other one is the controller's
+	}
+	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(seeds...), kgoDialer(t)}, opts...)...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -45,6 +45,9 @@ func NetworkOf(t *testing.T) network.Network {
 // TryStart is [broker.Start] on the network of the test.
 func TryStart(t *testing.T, o broker.Options) (*broker.Broker, error) {
 	o.Network = NetworkOf(t)
+	if InClusterRole(t) {
+		o.Properties = withClusterRole(o.Properties)
+	}
 	return broker.Start(t.Context(), o)
 }
 
