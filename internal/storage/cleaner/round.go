@@ -300,7 +300,9 @@ func (r *round) rewriteGroup(i, j int, legacy int64) error {
 	r.stats.SegmentsBefore += int64(len(group))
 	r.stats.SegmentsAfter += int64(len(out.Done))
 	inactive := r.plan.held.Inactive()
-	return r.plan.Log.Commit(logview.Edit{Old: group, New: out.Done, ReadUpTo: inactive[len(inactive)-1], Compaction: true})
+	return r.plan.Log.Commit(logview.Edit{
+		Old: group, New: out.Done, ReadUpTo: inactive[len(inactive)-1], Compaction: true,
+	})
 }
 
 func (r *round) fillGroup(i, j int, legacy int64, out *logview.ReplacementWriter) error {
