@@ -37,7 +37,7 @@ func TestMain(m *testing.M) {
 }
 
 // startDate is the simulated time at which each cluster starts. It is later than the data of all releases.
-var startDate = time.Date(2027, time.January, 1, 0, 0, 0, 0, time.UTC)
+var startDate = time.Date(2027, time.January, 3, 0, 0, 0, 0, time.UTC)
 
 // hangLimit bounds the real time of a test. The simulated clock cannot do that, because it stands still while a
 // goroutine spins or waits for a mutex.

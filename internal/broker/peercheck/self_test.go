@@ -43,4 +43,4 @@ func TestOwnPrincipalOfStoppedNode(t *testing.T) {
 	}
 }
 
-func TestMessagesBetweenNodes(t *testing.T) { release.CheckNewMessages(t, describeDialer) }
+func TestMessagesOfReleases(t *testing.T) { release.CheckMessages(t, describeDialer) }

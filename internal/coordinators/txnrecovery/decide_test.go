@@ -74,10 +74,10 @@ func TestOnlyTheCurrentCoordinatorProvidesEvidence(t *testing.T) {
 	}
 }
 
-func TestReleasedMessages(t *testing.T) {
-	release.CheckNewMessages(t, askStates)
-	release.CheckNewMessages(t, askHistory)
-	release.CheckNewMessages(t, askCommits)
-	release.CheckNewMessages(t, askEpochs)
-	release.CheckNewMessages(t, askSync)
+func TestMessagesOfReleases(t *testing.T) {
+	release.CheckMessages(t, askStates)
+	release.CheckMessages(t, askHistory)
+	release.CheckMessages(t, askCommits)
+	release.CheckMessages(t, askEpochs)
+	release.CheckMessages(t, askSync)
 }
