@@ -34,8 +34,11 @@ UNIT = $(shell $(GO) list -e ./... | grep -vE '/test/(sim|compat|process|smoke|i
 test: ## run the quick tests, which need only Go; SUITE=unit, sim, compat, process, smoke or race runs a suite of CI
 	@$(call one_of,SUITE,$(SUITES))$(MAKE) --no-print-directory $(addprefix suite-,$(SUITE))
 
+# These check the source and the released names, for which they run the compiler.
+SOURCE_CHECKS := %/test/lint %/test/released
+
 suite-quick:
-	@$(GOTEST) -short $(UNIT)
+	@$(GOTEST) -short $(filter-out $(SOURCE_CHECKS),$(UNIT))
 
 suite-unit:
 	@$(GOTEST) -tags long $(UNIT)
@@ -79,7 +82,7 @@ LIVE = $(GOTEST) -tags oracle -skip '^Test(Versions|Mild)'
 
 part-live:
 	$(LIVE) ./test/compat/... ./test/bench \
-	  $(call containing,'^//go:build .*oracle|/harness/recording"',./cmd ./internal ./tidemarktest ./test/harness)
+	  $(call containing,'^//go:build .*oracle|/harness/recording"',./cmd ./internal ./tidemarktest ./test/harness ./test/why)
 
 # A comparison with the reference release cannot find the bugs that Tidemark shares with it.
 part-newest: export TIDEMARK_KAFKA ?= 4.4.0
@@ -137,7 +140,7 @@ part-models:
 	TIDEMARK_SCALE=200 $(GOTEST) -tags long -run 'TestSimulation$$|TestPlantedBugs|TestModel' \
 	  ./internal/cluster/metadata/voter ./internal/coordinators/share
 	$(GOTEST) -tags long $(call containing,'trial\.(Fresh)?Seed|rapid\.Check',./internal ./record ./vfs ./test/process) \
-	  ./cmd/internal/backuprun
+	  ./cmd/internal/backuprun ./test/why
 
 part-histories: export TIDEMARK_SCALE ?= 10
 part-histories:
@@ -159,8 +162,7 @@ part-mutants:
 	  $(addprefix ./internal/storage/,logtool seals scrub keyindexer upload)
 	$(MUTATE) -also . -also ./internal/observe/web ./internal/storage/logsearch
 
-# The checks of the source and of released names would compile everything again, and have no concurrency.
 part-race:
 	$(GOTEST) -race -tags long ./internal/storage/...
 	$(GOTEST) -race -short -tags long ./test/compat/... ./test/process/... \
-	  $(filter-out %/test/lint %/test/released $(shell $(GO) list $(SERVER)),$(UNIT))
+	  $(filter-out $(SOURCE_CHECKS) $(shell $(GO) list $(SERVER)),$(UNIT))

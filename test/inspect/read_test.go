@@ -1,3 +1,5 @@
+// Package inspect_test tests the offline tools that read logs, including exports and reports. Next to the internal
+// tests of package inspect, these tests would make Go compile the packages of those reports a second time.
 package inspect_test
 
 import (

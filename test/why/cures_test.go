@@ -162,7 +162,11 @@ func flood(configs ...string) func(*fixture) func() bool {
 			}
 			return len(w.segments()) > before+1 // the active segment keeps its jitter and index size
 		}
-		rolls(110)
+		for range 55 {
+			if !rolls(2) {
+				time.Sleep(time.Minute) // a segment has drawn a small jitter
+			}
+		}
 		return func() bool { return rolls(4) }
 	}
 }

@@ -1,3 +1,5 @@
+// Package why_test tests the diagnosis on running brokers and their files. Next to the internal tests of package why,
+// these tests would make Go compile every package between it and the broker a second time.
 package why_test
 
 import (
