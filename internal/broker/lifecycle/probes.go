@@ -98,7 +98,8 @@ func (p *prober) recheck(ctx context.Context) diskSummary {
 	return p.summary()
 }
 
-// probeNow probes all directories, and reports whether that was quick. It does not wait for a probe that is late already.
+// probeNow probes all directories, and reports whether that was quick. It does not wait for a probe that is late
+// already.
 func (p *prober) probeNow(ctx context.Context) (quick bool) {
 	ctx, cancel := context.WithTimeout(ctx, health.Tick)
 	defer cancel()

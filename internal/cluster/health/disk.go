@@ -85,8 +85,8 @@ func (d *Disk) BeginProbe() bool {
 // Progress records that the probe has completed one of its system calls.
 func (d *Disk) Progress() { d.stuck = 0 }
 
-// EndProbe records the result of the probe, and whether a stalled append is still waiting. Only a quick probe shows that
-// a slow disk has recovered.
+// EndProbe records the result of the probe, and whether a stalled append is still waiting. Only a quick probe shows
+// that a slow disk has recovered.
 func (d *Disk) EndProbe(full, stalled bool) {
 	d.probing, d.full, d.stuck = false, full, 0
 	if !stalled {

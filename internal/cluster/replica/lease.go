@@ -17,12 +17,12 @@ const (
 	recheckInterval = 20 * time.Millisecond
 )
 
-// Lease keeps a broker from losing records with acks=1 in a failover that Kafka would not make. A broker that takes such
-// writes uses the regular session, and acknowledges them at once.
+// Lease keeps a broker from losing records with acks=1 in a failover that Kafka would not make. A broker that takes
+// such writes uses the regular session, and acknowledges them at once.
 //
-// The lease is interrupted if the broker gives up leaderships, or if it still had a short session that may have expired.
-// An unreplicated append then waits until the broker knows which partitions it leads, or until Kafka would have replaced
-// it too.
+// The lease is interrupted if the broker gives up leaderships, or if it still had a short session that may have
+// expired. An unreplicated append then waits until the broker knows which partitions it leads, or until Kafka would
+// have replaced it too.
 //
 // No method waits for a partition lock or a disk.
 type Lease struct {
@@ -92,8 +92,8 @@ func (l *Lease) Renew(h Heartbeat) (interrupted bool) {
 	return l.checkInterrupted()
 }
 
-// checkInterrupted records the expiry of a short session, and reports whether the lease is interrupted. The caller holds
-// mu.
+// checkInterrupted records the expiry of a short session, and reports whether the lease is interrupted. The caller
+// holds mu.
 func (l *Lease) checkInterrupted() bool {
 	now := l.clock()
 	if l.last.Short && now.After(l.last.Expires) && l.last.Sent.After(l.interrupted) {

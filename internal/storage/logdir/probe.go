@@ -59,7 +59,7 @@ func (k Disk) Probe(progress func()) (full bool) {
 	full = d.rejected.Swap(false) && !d.probedFull || vfs.IsFull(err) || d.full.Load()
 	if full || d.probedFull {
 		total, usable, _ := k.m.Space(d.path)
-		d.probedFull = total > 0 && usable < minFreeBytes
+		d.probedFull = vfs.IsFull(err) || total > 0 && usable < minFreeBytes
 	}
 	return full || d.probedFull
 }
