@@ -25,9 +25,12 @@ type Partition = kmsg.MetadataResponseTopicPartition
 // It waits out a slow broker, because giving up would fail the test and a repeated write may be stored twice.
 func (c *Cluster) Client(t testing.TB, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	patient := []kgo.Opt{kgo.RequestTimeoutOverhead(proc.Timeout), kgo.RetryTimeout(proc.Timeout),
+	return c.clientOf(t, AdminUser, append(longTimeouts(), options...)...)
+}
+
+func longTimeouts() []kgo.Opt {
+	return []kgo.Opt{kgo.RequestTimeoutOverhead(proc.Timeout), kgo.RetryTimeout(proc.Timeout),
 		kgo.RequestRetries(math.MaxInt32), kgo.TransactionTimeout(2 * proc.Timeout)}
-	return c.clientOf(t, AdminUser, append(patient, options...)...)
 }
 
 func (c *Cluster) clientOf(t testing.TB, user string, options ...kgo.Opt) *kgo.Client {

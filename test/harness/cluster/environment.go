@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"testing"
+	"time"
 
 	"tidemark/internal/base/network"
 	"tidemark/internal/offline/verify"
@@ -19,6 +20,7 @@ type environment interface {
 
 	hold(held traffic, from, to *Node)
 	heal()
+	setLatency(oneWay time.Duration)
 	// reaches reports whether a node gets responses from a controller.
 	reaches(from, controller *Node) bool
 	lastSent(from, to *Node) []byte

@@ -2,16 +2,23 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"tidemark/test/harness/eventually"
 )
 
 // MoveLog moves a broker's replica of partition 0 to its other log directory, and waits until it is served from there.
 func (c *Cluster) MoveLog(t testing.TB, topic string, n *Node) {
+	t.Helper()
+	eventually.NoError(t, func() error { return c.TryMoveLog(t, topic, n) })
+}
+
+// TryMoveLog is like MoveLog, but returns the error if the broker refuses the move.
+func (c *Cluster) TryMoveLog(t testing.TB, topic string, n *Node) (refusal error) {
 	t.Helper()
 	admin := kadm.NewClient(c.Client(t))
 	defer admin.Close()
@@ -21,8 +28,12 @@ func (c *Cluster) MoveLog(t testing.TB, topic string, n *Node) {
 	}
 	Retry(t, "a move to "+target, func(ctx context.Context) error {
 		moved, err := admin.AlterBrokerReplicaLogDirs(ctx, n.ID, kadm.AlterReplicaLogDirsReq{target: {topic: {0: {}}}})
-		return errors.Join(err, moved[topic][0].Err)
+		refusal = moved[topic][0].Err
+		return err
 	})
+	if refusal != nil {
+		return fmt.Errorf("move %s-0 to %s: %w", topic, target, refusal)
+	}
 	Retry(t, "the replica in "+target, func(ctx context.Context) error {
 		dirs, err := admin.DescribeBrokerLogDirs(ctx, n.ID, nil)
 		if got, found := dirs[target].Topics[topic][0]; err == nil && (!found || got.IsFuture) {
@@ -30,4 +41,5 @@ func (c *Cluster) MoveLog(t testing.TB, topic string, n *Node) {
 		}
 		return err
 	})
+	return nil
 }

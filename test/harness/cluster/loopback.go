@@ -31,7 +31,7 @@ func (l loopback) place(n *Node) {
 	t := l.cluster.owner
 	n.Node = node.New(t, node.Binary{})
 	n.innerAddr = n.NewAddr()
-	if l.cluster.Options.Measured {
+	if l.cluster.Options.Measured && !l.cluster.Options.Proxied {
 		n.proxyAddr, n.VoterAddr = n.innerAddr, n.ControllerAddr
 		return
 	}

@@ -1,5 +1,7 @@
 package cluster
 
+import "time"
+
 // traffic is a bit set of the kinds of traffic on a link.
 type traffic int
 
@@ -45,6 +47,9 @@ func (c *Cluster) Isolate(n *Node) {
 // Heal ends all network partitions. The bytes that they held back are delivered, as TCP does after lost packets, so
 // nodes also meet stale requests and responses.
 func (c *Cluster) Heal() { c.env.heal() }
+
+// SetRoundTrip delays the traffic between the nodes. A simulation also delays that of the clients.
+func (c *Cluster) SetRoundTrip(d time.Duration) { c.env.setLatency(d / 2) }
 
 // LastSent returns the last bytes that one node has written to another. Usually they are one request. The first
 // call starts the recording.

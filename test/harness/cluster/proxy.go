@@ -3,11 +3,13 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"net"
 	"os"
 	"sync"
 	"testing"
+	"time"
 )
 
 // proxy stands in front of one listener of a node.
@@ -56,11 +58,14 @@ func (p *proxy) serve(in net.Conn) {
 	}
 	defer out.Close()
 	origin := sync.OnceValues(func() (int32, bool) { return p.network.origin(in) })
-	go carry(in, out, func([]byte) bool { return p.network.pass(origin, p, nil) })
-	carry(out, in, func(request []byte) bool { return p.network.pass(origin, p, request) })
+	latency := func() time.Duration { return p.network.latency(origin, p) }
+	go carry(&delayedWriter{dst: in, latency: latency}, out,
+		func([]byte) bool { return p.network.pass(origin, p, nil) })
+	carry(&delayedWriter{dst: out, latency: latency}, in,
+		func(request []byte) bool { return p.network.pass(origin, p, request) })
 }
 
-func carry(dst, src net.Conn, pass func([]byte) bool) {
+func carry(dst io.WriteCloser, src io.Reader, pass func([]byte) bool) {
 	defer dst.Close()
 	buf := make([]byte, 32<<10)
 	for {

@@ -4,11 +4,15 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 )
 
 // proxyNetwork has a proxy in front of each listener to which other nodes connect.
 type proxyNetwork struct {
+	latencyNanos atomic.Int64
+
 	mu      sync.Mutex
 	changed *sync.Cond
 	cuts    map[link]traffic
@@ -38,6 +42,18 @@ func (w *proxyNetwork) heal() {
 	defer w.mu.Unlock()
 	clear(w.cuts)
 	w.changed.Broadcast()
+}
+
+func (w *proxyNetwork) setLatency(oneWay time.Duration) { w.latencyNanos.Store(int64(oneWay)) }
+
+// latency returns the one-way delay of a connection. A node reaches itself without a delay.
+func (w *proxyNetwork) latency(origin func() (int32, bool), to *proxy) time.Duration {
+	if nanos := w.latencyNanos.Load(); nanos > 0 {
+		if from, _ := origin(); from != to.node {
+			return time.Duration(nanos)
+		}
+	}
+	return 0
 }
 
 func (w *proxyNetwork) reaches(from, controller *Node) bool {

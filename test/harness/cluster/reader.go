@@ -61,15 +61,23 @@ func (s Reader) Fetch(ctx context.Context, offset int64) (FetchResult, error) {
 const followerFetchVersion = 11
 
 func (s Reader) fetch(ctx context.Context, offset int64, version int16) (FetchResult, error) {
-	in := kmsg.NewFetchRequestTopicPartition()
-	in.Partition, in.FetchOffset, in.PartitionMaxBytes = s.partition, offset, 1<<20
-	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.IsolationLevel, req.SessionEpoch = version, 1, -1
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: s.topic, Partitions: []kmsg.FetchRequestTopicPartition{in}}}
-	resp, err := s.conn.RequestPinned(ctx, req)
+	resp, err := s.conn.RequestPinned(ctx, s.fetchRequest(offset, 1<<20, version))
 	if err != nil {
 		return FetchResult{}, err
 	}
+	return s.decode(offset, resp)
+}
+
+func (s Reader) fetchRequest(offset int64, maxBytes int32, version int16) *kmsg.FetchRequest {
+	in := kmsg.NewFetchRequestTopicPartition()
+	in.Partition, in.FetchOffset, in.PartitionMaxBytes = s.partition, offset, maxBytes
+	req := kmsg.NewPtrFetchRequest()
+	req.Version, req.IsolationLevel, req.SessionEpoch = version, 1, -1
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: s.topic, Partitions: []kmsg.FetchRequestTopicPartition{in}}}
+	return req
+}
+
+func (s Reader) decode(offset int64, resp kmsg.Response) (FetchResult, error) {
 	p := &resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
 	decoded, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset, Partition: s.partition,
 		IsolationLevel: kgo.ReadCommitted()}, p, kgo.DefaultDecompressor(), nil)

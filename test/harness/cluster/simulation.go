@@ -76,6 +76,8 @@ func (s *simulation) hold(held traffic, from, to *Node) {
 
 func (s *simulation) heal() { s.network.Heal() }
 
+func (s *simulation) setLatency(oneWay time.Duration) { s.network.SetLatency(oneWay) }
+
 func (s *simulation) reaches(from, controller *Node) bool {
 	return s.network.Reachable(from.Host, controller.Host, node.ControllerPort)
 }

@@ -173,7 +173,10 @@ type transactor struct {
 	number int32
 }
 
-func (e *transactor) step() (err error) {
+func (e *transactor) step() error { return e.attempt(time.Minute, e.transfer) }
+
+// attempt runs a transfer. After a failure, the next one uses a new client.
+func (e *transactor) attempt(limit time.Duration, transfer func(context.Context) error) (err error) {
 	e.busy.Lock()
 	defer e.busy.Unlock()
 	if e.client == nil {
@@ -181,7 +184,7 @@ func (e *transactor) step() (err error) {
 			return err
 		}
 	}
-	if err = e.within(time.Minute, e.transfer); err != nil {
+	if err = e.within(limit, transfer); err != nil {
 		e.close()
 	}
 	return err
@@ -207,6 +210,13 @@ func (e *transactor) transferName() string { return fmt.Sprintf("%s/%d", e.id, e
 
 // begin writes the records and the offset of the next transfer.
 func (e *transactor) begin(ctx context.Context) error {
+	if err := e.writeRecords(ctx); err != nil {
+		return err
+	}
+	return e.commitNumber(ctx)
+}
+
+func (e *transactor) writeRecords(ctx context.Context) error {
 	e.number++
 	name := e.transferName()
 	e.locked(func() { e.transfers[name] = false })
@@ -214,10 +224,7 @@ func (e *transactor) begin(ctx context.Context) error {
 		return err
 	}
 	debit, credit := e.record(e.number, name+" debit"), e.record(e.number+1, name+" credit")
-	if err := e.client.ProduceSync(ctx, debit, credit).FirstErr(); err != nil {
-		return err
-	}
-	return e.commitNumber(ctx)
+	return e.client.ProduceSync(ctx, debit, credit).FirstErr()
 }
 
 func (e *transactor) end(ctx context.Context, commit bool) error {

@@ -1,13 +1,16 @@
 package pagecache
 
 import (
+	"errors"
 	"os"
+	"path/filepath"
 	"testing"
 	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -49,6 +52,19 @@ func Drop(t *testing.T, f vfs.File, n int) {
 		if Count(t, fd, n) == 0 {
 			return
 		}
+	}
+}
+
+// Evict makes the files that match a pattern cold, except for the pages that a running program is using.
+func Evict(t *testing.T, pattern string) {
+	t.Helper()
+	for _, path := range must.Value(filepath.Glob(pattern)) {
+		f, err := os.Open(path)
+		if errors.Is(err, os.ErrNotExist) {
+			continue
+		}
+		must.Succeed(t, err)
+		must.Succeed(t, f.Sync(), unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close())
 	}
 }
 
