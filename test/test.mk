@@ -10,8 +10,8 @@ CLUSTER   := Kafka|Tidemark|mixed
 
 SUITES := quick unit sim compat process smoke race
 VERSION_PARTS := versions-early versions-3 versions-4
-PARTS  := live newest interop clusters faults power $(VERSION_PARTS) packages builds fuzz seeds overlaps models histories \
-  mutants race
+PARTS  := live newest interop clusters faults day power $(VERSION_PARTS) packages builds fuzz seeds overlaps models \
+  histories mutants race
 .PHONY: $(addprefix suite-,$(SUITES)) $(addprefix part-,$(PARTS))
 
 # TIDEMARK_SEED selects the cases of random tests, and TIDEMARK_SCALE multiplies their number; see test/harness/trial.
@@ -78,7 +78,7 @@ test-full: ## run what CI leaves out, with a fresh seed (hours; needs .ci/instal
 # Cached results would ignore the programs that these tests start.
 suite-compat suite-process suite-smoke $(addprefix part-,$(PARTS)): GOTEST += -count=1
 
-LIVE = $(GOTEST) -tags oracle -skip '^Test(Versions|Mild)'
+LIVE = $(GOTEST) -tags oracle -skip '^Test(Versions|Mild|OrdinaryDay)'
 
 part-live:
 	$(LIVE) ./test/compat/... ./test/bench \
@@ -101,6 +101,10 @@ part-clusters:
 part-faults:
 	unshare --mount $(GO) test -tags oracle -count=1 -v -timeout $${TIDEMARK_SCALE:-1}h ./test/interop/cluster \
 	  -run '^TestMild/($(CLUSTER))' $(TESTFLAGS)
+
+part-day:
+	$(GO) test -tags oracle -count=1 -v -timeout 1h ./test/interop/cluster -run '^TestOrdinaryDay$$/($(CLUSTER))' \
+	  $(TESTFLAGS)
 
 # The test enters a private network namespace, in which it could not download the modules of the binary.
 part-power:
