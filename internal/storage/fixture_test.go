@@ -17,7 +17,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/cleaner"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/restore"
 	"tidemark/test/harness/leaks"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -39,11 +39,12 @@ func now() time.Time { return time.UnixMilli(startMs) }
 type replica struct {
 	model
 	*commitlog.Log
-	disk    *vfs.Mem
-	options commitlog.Options
-	cleaner *cleaner.Cleaner
-	pause   atomic.Pointer[pause]
-	logged  strings.Builder
+	disk     *vfs.Mem
+	options  commitlog.Options
+	cleaner  *cleaner.Cleaner
+	pause    atomic.Pointer[pause]
+	logged   strings.Builder
+	backfill *restore.Backfill
 	// finish, if a job sets it, checks the job's result once the change has ended too.
 	finish func() error
 }
@@ -54,7 +55,7 @@ func storedReplica(t *testing.T, j job) *replica {
 	cfg.SegmentBytes, cfg.SegmentIndexBytes, cfg.IndexIntervalBytes, cfg.SegmentMs = 700, 240, 100, math.MaxInt64
 	cfg.CleanupPolicy, cfg.MinCleanableDirtyRatio = commitlog.CleanupCompact|commitlog.CleanupDelete, 0
 	cfg.RetentionMs, cfg.KeyIndex = hourMs, true
-	r := &replica{model: model{expires: j.expires, compacts: j.compacts}, disk: vfs.NewMem(),
+	r := &replica{model: model{expires: j.expires, compacts: j.compacts, loses: j.loses}, disk: vfs.NewMem(),
 		options: commitlog.Options{Dir: partitionDir, Topic: partition.Topic, Config: cfg, Clock: now, Replicated: true,
 			ParallelSyncs: 1}}
 	must.Succeed(t, r.disk.MkdirAll(partitionDir, 0o755), r.open())
@@ -71,8 +72,8 @@ func storedReplica(t *testing.T, j job) *replica {
 			must.Succeed(t, r.disk.Remove(path.Join(partitionDir, e.Name())))
 		}
 	}
-	if j.corrupt {
-		must.Succeed(t, r.disk.FlipBit(path.Join(partitionDir, layout.FileName(4, layout.Log)), 145, 0))
+	if j.fault != nil {
+		must.Succeed(t, j.fault.inject(r.disk))
 	}
 	r.disk.SyncAll()
 	return r

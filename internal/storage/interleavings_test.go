@@ -95,11 +95,11 @@ func interleave(stored *replica, j job, at int64, change func(*replica) error) (
 	if err != nil || changeErr != nil || r.logged.Len() > 0 {
 		return p, fmt.Errorf("job: %v; change: %v; logged: %s", err, changeErr, &r.logged)
 	}
-	if j.corrupt && r.closed() { // the model has no corruption, and a closed log cannot be repaired
+	if j.fault != nil && r.closed() { // the model has no corruption, and a closed log cannot be repaired
 		return p, r.checkLeftovers()
 	}
-	if j.corrupt {
-		err = repair(r)
+	if j.fault != nil {
+		err = j.fault.repair(r)
 	} else if r.finish != nil {
 		err = r.finish()
 	}

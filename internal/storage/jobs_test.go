@@ -16,7 +16,6 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/producerstate"
-	"tidemark/internal/storage/restore"
 	"tidemark/internal/storage/retentionwarn"
 	"tidemark/internal/storage/scrub"
 	"tidemark/internal/storage/seals"
@@ -31,11 +30,11 @@ type job struct {
 	name         string
 	prepare, run func(*replica) error
 
-	without           []string // extensions of the files that the log lacks at first
-	corrupt           bool     // the batch at offset 5 is corrupt
-	noTimestamps      bool
-	expires, compacts bool   // see model
-	everyStepFor      string // a change that is tried at every step even with -short
+	without                  []string // extensions of the files that the log lacks at first
+	fault                    *fault
+	noTimestamps             bool
+	expires, compacts, loses bool   // see model
+	everyStepFor             string // a change that is tried at every step even with -short
 }
 
 var (
@@ -59,7 +58,10 @@ var jobs = []job{
 		r.cleaner.Pass(context.Background())
 		return nil
 	}},
-	{name: "repair", corrupt: true, prepare: findCorruption, run: repair},
+	{name: "repair", fault: corruptBatch, prepare: findCorruption, run: repair},
+	{name: "accepted loss", fault: corruptBatch, prepare: findCorruption, run: acceptLoss, loses: true},
+	{name: "backfill", fault: missingSegment, prepare: fetchBackfill, run: commitBackfill},
+	{name: "epoch correction", fault: wrongEpochs, prepare: findWrongEpochs, run: correctEpochs},
 	{name: "scrub", without: unverified, run: func(r *replica) error {
 		_, _, err := new(scrub.Scrubber).Step(r.Log, 1<<30, scrub.Options{})
 		return err
@@ -83,7 +85,7 @@ var jobs = []job{
 	{name: "disk move", run: copyToFuture},
 	{name: "fetch", run: fetch},
 	{name: "lookup", without: unverified, run: lookUp},
-	{name: "prefetch", corrupt: true, prepare: findCorruption, run: func(r *replica) error {
+	{name: "prefetch", fault: corruptBatch, prepare: findCorruption, run: func(r *replica) error {
 		for _, offset := range []int64{4, 12} {
 			if e := r.Locate(offset, commitlog.ReadOptions{MaxBytes: 1000, UpTo: oldEnd}); e.SizeBytes > 0 {
 				e.Load(func(vfs.File, int64, int64) {})
@@ -94,21 +96,6 @@ var jobs = []job{
 }
 
 func applyRetention(r *replica) error { return errorOf(r.DeleteOldSegments(later)) }
-
-func findCorruption(r *replica) error {
-	if _, err := readRows(r.Log, oldEnd); !errors.Is(err, commitlog.ErrCorruptMessage) {
-		return fmt.Errorf("a read of the corrupt log returns %v", err)
-	}
-	return nil
-}
-
-func repair(r *replica) error {
-	source := restore.Source{AgreesBelow: oldEnd, Fetch: func(_ context.Context, offset int64) ([]byte, error) {
-		r.pause.Load().step("fetch", "from another replica")
-		return newRow(offset, oldEpoch).batch(), nil
-	}}
-	return errorOf(r.cleaner.Repair(context.Background(), partition, r.Log, []restore.Source{source}))
-}
 
 func uploadSegment(r *replica) error {
 	u, err := new(upload.Preparer).Next(context.Background(), r.Log, new(keyindexer.Indexer), 8, oldEnd)

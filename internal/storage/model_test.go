@@ -72,6 +72,7 @@ type model struct {
 	deletedBelow int64
 	expires      bool // retention may have deleted the records of the old epoch
 	compacts     bool
+	loses        bool // the loss of the corrupt batch may have been accepted
 }
 
 func (m *model) isAborted(r row) bool {
@@ -80,6 +81,9 @@ func (m *model) isAborted(r row) bool {
 }
 
 func (m *model) mayLack(r row, start int64) bool {
+	if m.loses && r == newRow(corruptOffset, oldEpoch) {
+		return true
+	}
 	if r.offset < start {
 		return r.offset < m.deletedBelow || m.expires && r.epoch == oldEpoch
 	}

@@ -272,7 +272,7 @@ func (l *Log) keepDeleted(s *segment.Segment) error {
 		return err
 	}
 	l.o.Metrics.CutBytes.Add(size)
-	return l.o.FS.Rename(l.path(layout.FileName(s.BaseOffset(), layout.Log+segment.DeletedSuffix)), l.path(name))
+	return s.RenameLog(name)
 }
 
 // AcceptHoles turns the holes into ordinary gaps, which reads skip. If that cannot be stored, the next startup just

@@ -128,10 +128,16 @@ func (s *Segment) SetAside(name string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f := s.files()
-	if err := f.log.Rename(filepath.Join(s.env.Dir(), name)); err != nil {
+	if err := s.RenameLog(name); err != nil {
 		return err
 	}
 	return errors.Join(f.offsets.Remove(), f.times.Remove(), f.txns.Remove())
+}
+
+// RenameLog gives the .log file another name in the same directory. Readers can still open it, and it is not removed
+// with a deleted segment.
+func (s *Segment) RenameLog(name string) error {
+	return s.files().log.Rename(filepath.Join(s.env.Dir(), name))
 }
 
 func removeFiles(env *Env, base int64, suffix string) error {
