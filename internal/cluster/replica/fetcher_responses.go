@@ -231,7 +231,7 @@ func (f *fetcher) truncate(state *fetchState, leader EpochEnd) error {
 		return err
 	}
 	if err != nil {
-		state.stopped = isPermanent(err) && !commitlog.IsFull(err) // the cut-* files may fit later
+		state.stopped = isPermanent(err)
 		return fmt.Errorf("truncate to the leader's log: %w", err)
 	}
 	if end == state.at.end { // no records were removed, at most an empty leader epoch
@@ -248,7 +248,7 @@ func (f *fetcher) truncate(state *fetchState, leader EpochEnd) error {
 		logger.Error("the leader lacks committed records, as after an unclean election; they are kept in cut-* files",
 			"high_watermark", committed)
 	case state.at.mayBeAcknowledged(end):
-		logger.Warn("the leader lacks records that may have been acknowledged; they are kept in cut-* files")
+		logger.Warn("the leader lacks records that may have been acknowledged; they are kept in cut-* files if they fit")
 	default:
 		logger.Info("removed uncommitted records that the leader does not have")
 	}

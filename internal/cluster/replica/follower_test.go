@@ -140,6 +140,47 @@ func TestUncleanElectionKeepsTheTruncatedRecords(t *testing.T) {
 	}
 }
 
+func TestOnlyCommittedRecordsWaitForSpaceToBeSaved(t *testing.T) {
+	for name, fillDisk := range map[string]func(*node){
+		"too little free space": func(n *node) { n.p.log.Space().Short = func(int64) bool { return true } },
+		"failed write": func(n *node) {
+			n.fault.Store(new(faultfs.Func(func(op faultfs.Op, name string) error {
+				if op == faultfs.WriteAt && strings.Contains(name, "cut-") {
+					return syscall.ENOSPC
+				}
+				return nil
+			})))
+		},
+	} {
+		for committed, wantEnd := range map[bool]int64{false: 1, true: 4} {
+			w := newTestCluster(t, 0)
+			n := w.leader()
+			n.write(1)
+			w.expectEqual()
+			n.write(3)
+			if n.p.acknowledgedEnd = 4; committed {
+				n.p.setHighWatermark(n.p.log, 4)
+			}
+			fillDisk(n)
+			w.elect(2, 2)
+			w.publish()
+			n.fetch()
+			if end, saved := n.p.log.EndOffset(), len(n.files("cut-")); end != wantEnd || saved > 0 {
+				t.Errorf("%s, committed %t: the log ends at %d, with %d cut files", name, committed, end, saved)
+			}
+			if !committed && n.p.log.Space().Awaited() > 0 {
+				t.Errorf("%s: the log still reports that it waits for space", name)
+			}
+			n.p.log.Space().Short = nil
+			n.fault.Store(nil)
+			w.expectEqual()
+			if saved := len(n.files("cut-")) > 0; saved != committed {
+				t.Errorf("%s, committed %t: saved %t once the disk has room", name, committed, saved)
+			}
+		}
+	}
+}
+
 // A producer repeats its batch after each change of leader. Half of the first attempts are truncated.
 func TestProducerStateFollowsTruncations(t *testing.T) {
 	w := newTestCluster(t, 0)

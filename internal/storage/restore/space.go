@@ -45,6 +45,9 @@ func (s *Space) Awaited() int64 {
 	return 0
 }
 
+// StopWaiting is for a caller that will not retry after a *SpaceError.
+func (s *Space) StopWaiting() { s.refused.Store(nil) }
+
 // Reservation is disk space that other repairs leave free.
 type Reservation struct {
 	space       *Space
