@@ -299,6 +299,17 @@ func TestTransactionsWithASeparateCoordinator(t *testing.T) {
 			separate(f)
 			f.loseDurableMarker(f.Broker(1), "/a-0/")
 		},
+		"only other brokers know the lost epochs": func(f *txnFixture) {
+			coordinator := separate(f)
+			for _, topic := range []string{"a", "b", kafka.OffsetsTopic} {
+				f.MoveReplicas(f.t, topic, []int32{1, 3})
+			}
+			f.leaveCoordinatorBehind()
+			coordinator.PowerOff(f.t, rand.New(loseAll{}))
+			coordinator.Start(f.t)
+			f.connect()
+			f.want(f.start(), "1", "1")
+		},
 		"only the coordinator loses power": func(f *txnFixture) {
 			coordinator := separate(f)
 			f.leaveCoordinatorBehind()

@@ -21,7 +21,7 @@ type EpochCheck struct {
 	ProducerID int64
 	Highest    int16 // the highest epoch of a batch or marker, or NoProducerEpoch
 	Written    int16 // the highest epoch in which the producer may have written records
-	Complete   bool  // all brokers have responded
+	Complete   bool  // all partitions were checked
 }
 
 // Unchecked reports whether the next producer of an id needs an [EpochCheck].

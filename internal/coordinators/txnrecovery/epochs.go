@@ -2,9 +2,11 @@ package txnrecovery
 
 import (
 	"context"
+	"slices"
 
 	"tidemark/internal/cluster/noderpc"
 	"tidemark/internal/coordinators/txn"
+	"tidemark/internal/kafka/metadata"
 )
 
 const askEpochs noderpc.Kind[[]int64, []producerEpochs] = "txn-epochs"
@@ -15,37 +17,66 @@ type producerEpochs struct {
 	Highest, Written int16
 }
 
-type epochReplies = map[int32]noderpc.Reply[[]producerEpochs]
+type epochLookup struct {
+	found    []producerEpochs
+	complete bool
+}
 
 // Epochs looks up the epochs of producers in all partitions of the cluster.
 type Epochs struct {
 	node    Node
-	lookups batcher[int64, epochReplies]
+	lookups batcher[int64, epochLookup]
 }
 
 // NewEpochs returns a broker's Epochs.
 func NewEpochs(n Node) *Epochs {
 	e := &Epochs{node: n}
-	e.lookups.run = func(ids []int64) epochReplies { return askBrokers(n, askEpochs, ids) }
+	e.lookups.run = e.lookUp
 	return e
 }
 
 // Check looks up a producer id. It does not block.
 func (e *Epochs) Check(producerID int64, done func(txn.EpochCheck)) {
-	e.lookups.add([]int64{producerID}, func(replies epochReplies) {
+	e.lookups.add([]int64{producerID}, func(l epochLookup) {
 		c := txn.EpochCheck{ProducerID: producerID, Highest: txn.NoProducerEpoch, Written: txn.NoProducerEpoch,
-			Complete: true}
-		for b := range e.node.Image().Brokers() {
-			reply, asked := replies[b.ID]
-			c.Complete = c.Complete && asked && (reply.Err == nil || unsupported(reply.Err))
-			for _, found := range reply.Response {
-				if found.ProducerID == producerID {
-					c.Highest, c.Written = max(c.Highest, found.Highest), max(c.Written, found.Written)
-				}
+			Complete: l.complete}
+		for _, found := range l.found {
+			if found.ProducerID == producerID {
+				c.Highest, c.Written = max(c.Highest, found.Highest), max(c.Written, found.Written)
 			}
 		}
 		done(c)
 	})
+}
+
+func (e *Epochs) lookUp(producerIDs []int64) epochLookup {
+	brokers := brokersToAsk(e.node.Image(), e.node.Mux.Self())
+	replies, l := askBrokers(e.node, brokers, askEpochs, producerIDs), epochLookup{complete: true}
+	for id := range brokers {
+		reply, asked := replies[id]
+		l.found = append(l.found, reply.Response...)
+		l.complete = l.complete && asked && (reply.Err == nil || unsupported(reply.Err))
+	}
+	return l
+}
+
+// brokersToAsk returns brokers that together have the committed records of all partitions. It prefers the local
+// replicas, because a producer waits for the slowest broker.
+func brokersToAsk(image *metadata.Image, self int32) map[int32]bool {
+	brokers := map[int32]bool{self: true}
+	for topic := range image.Topics() {
+		for _, p := range topic.Partitions() {
+			switch {
+			case p.Leader < 0:
+				for _, id := range p.Replicas {
+					brokers[id] = true
+				}
+			case !slices.Contains(p.ISR, self):
+				brokers[p.Leader] = true
+			}
+		}
+	}
+	return brokers
 }
 
 func (e *Epochs) serve(_ context.Context, producerIDs []int64) ([]producerEpochs, error) {

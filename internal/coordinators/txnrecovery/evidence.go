@@ -27,6 +27,16 @@ type coordinatorView struct {
 	unsupported  bool // a coordinator runs Kafka or an older release
 }
 
+func coordinatorsIn(image *metadata.Image) map[int32]bool {
+	leaders := map[int32]bool{}
+	if topic := image.Topic(kafka.TransactionsTopic); topic != nil {
+		for _, p := range topic.Partitions() {
+			leaders[p.Leader] = true
+		}
+	}
+	return leaders
+}
+
 // combineStates accepts a response only from a partition's leader, in its current leader epoch.
 func combineStates(topic *metadata.Topic, replies map[int32]noderpc.Reply[[]coordinatorStates]) coordinatorView {
 	v := coordinatorView{states: map[int64]*producerState{}, partitions: map[int64]int32{},

@@ -38,13 +38,13 @@ func Serve(r *Resolver, e *Epochs, s *Syncer) {
 // lookupTimeout limits the requests that are served from memory.
 const lookupTimeout = 2 * time.Second
 
-// askBrokers sends a lookup to this broker and all unfenced ones.
-func askBrokers[Q, A any](n Node, kind noderpc.Kind[Q, A], q Q) map[int32]noderpc.Reply[A] {
+// askBrokers sends a lookup to this broker, and to those of the given brokers that are not fenced.
+func askBrokers[Q, A any](n Node, brokers map[int32]bool, kind noderpc.Kind[Q, A], q Q) map[int32]noderpc.Reply[A] {
 	ctx, cancel := context.WithTimeout(n.Lifetime, lookupTimeout)
 	defer cancel()
 	requests := map[int32]Q{n.Mux.Self(): q}
 	for b := range n.Image().Brokers() {
-		if !b.Fenced {
+		if brokers[b.ID] && !b.Fenced {
 			requests[b.ID] = q
 		}
 	}

@@ -220,7 +220,7 @@ func (r *Resolver) resolve(checks []*check) {
 	for i, c := range checks {
 		producerIDs[i] = c.open.ProducerID
 	}
-	replies := askBrokers(r.node, askStates, producerIDs)
+	replies := askBrokers(r.node, coordinatorsIn(r.node.Image()), askStates, producerIDs)
 	topic := r.node.Image().Topic(kafka.TransactionsTopic)
 	if topic == nil { // the logs come from another cluster
 		for _, c := range checks {
