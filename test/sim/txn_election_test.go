@@ -69,6 +69,13 @@ func TestTransactionsAcrossCleanElections(t *testing.T) {
 			f.MakeLeader(f.t, "a", f.Broker(2))
 			f.wantNoRecovery(p.write("2").end(true), reads, "1 2")
 		},
+		"durable transaction has a partition without records": func(f *txnFixture) {
+			f.syncTopicA()
+			p := f.start().write("1")
+			p.addGroup()
+			f.restartAfterKill(f.Broker(2))
+			f.want(p.end(true), "1", "1")
+		},
 		"coordinator moves during a commit": func(f *txnFixture) {
 			f.PlaceTransactions(f.t, []int32{2, 3})
 			f.MoveReplicas(f.t, "a", []int32{1})

@@ -226,12 +226,17 @@ func (p *txnProducer) write(value string) *txnProducer {
 	return p
 }
 
+func (p *txnProducer) addGroup() {
+	p.t.Helper()
+	must.Succeed(p.t, p.retry(&kmsg.AddOffsetsToTxnRequest{TransactionalID: "app", ProducerID: p.id,
+		ProducerEpoch: p.epoch, Group: "group"},
+		func(r kmsg.Response) int16 { return r.(*kmsg.AddOffsetsToTxnResponse).ErrorCode }))
+}
+
 func (p *txnProducer) sendOffset(offset int64) *txnProducer {
 	p.t.Helper()
 	if !p.v2 {
-		must.Succeed(p.t, p.retry(&kmsg.AddOffsetsToTxnRequest{TransactionalID: "app", ProducerID: p.id,
-			ProducerEpoch: p.epoch, Group: "group"},
-			func(r kmsg.Response) int16 { return r.(*kmsg.AddOffsetsToTxnResponse).ErrorCode }))
+		p.addGroup()
 	}
 	must.Succeed(p.t, p.retry(&kmsg.TxnOffsetCommitRequest{TransactionalID: "app", Group: "group", ProducerID: p.id,
 		ProducerEpoch: p.epoch, Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{

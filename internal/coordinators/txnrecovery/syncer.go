@@ -2,7 +2,6 @@ package txnrecovery
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -26,6 +25,8 @@ type syncRequest struct {
 type syncResponse struct {
 	Failed []kafka.TopicPartition
 	Lost   []syncRequest
+	// StartedMs is the time at which the broker started. Version 0.5.0 does not send it.
+	StartedMs int64 `json:",omitzero"`
 }
 
 const (
@@ -65,31 +66,48 @@ func (s *Syncer) Sync(partitions []kafka.TopicPartition, commit coordinator.Pend
 			byBroker[id] = append(byBroker[id], syncRequest{tp, commit})
 		}
 	}
-	results := make(chan error, len(byBroker))
+	results := make(chan syncResult, len(byBroker))
 	for id, own := range byBroker {
-		s.batcherOf(id).add(own, func(r syncReply) { results <- syncResult(id, own, r) })
+		s.batcherOf(id).add(own, func(r syncReply) { results <- syncResult{id, own, r} })
 	}
 	go func() {
-		var err error
+		var all []syncResult
 		for range byBroker {
-			err = errors.Join(err, <-results)
+			all = append(all, <-results)
 		}
-		done(err)
+		done(combineSyncs(all))
 	}()
 }
 
-func syncResult(broker int32, requests []syncRequest, r syncReply) error {
-	// A release without node RPCs closes the connection. Waiting for it would block transactions during an upgrade.
-	if r.Err != nil && !unsupported(r.Err) && !noderpc.MayBeOlderRelease(r.Err) {
-		return fmt.Errorf("broker %d: %w", broker, r.Err)
-	}
-	for _, q := range requests {
-		switch {
-		case slices.Contains(r.Response.Failed, q.Partition):
-			return fmt.Errorf("%s is offline on broker %d", q.Partition, broker)
-		case slices.Contains(r.Response.Lost, q):
-			return coordinator.ErrRecordsLost
+type syncResult struct {
+	broker   int32
+	requests []syncRequest
+	syncReply
+}
+
+// combineSyncs ignores the report of a loss if another in-sync replica has been running throughout the transaction.
+// The producer has then added the partition without writing to it.
+func combineSyncs(results []syncResult) error {
+	var lost []kafka.TopicPartition
+	intact := map[kafka.TopicPartition]bool{}
+	for _, r := range results {
+		// A release without node RPCs closes the connection. Waiting for it would block transactions during an upgrade.
+		if r.Err != nil && !unsupported(r.Err) && !noderpc.MayBeOlderRelease(r.Err) {
+			return fmt.Errorf("broker %d: %w", r.broker, r.Err)
 		}
+		for _, q := range r.requests {
+			switch {
+			case slices.Contains(r.Response.Failed, q.Partition):
+				return fmt.Errorf("%s is offline on broker %d", q.Partition, r.broker)
+			case slices.Contains(r.Response.Lost, q):
+				lost = append(lost, q.Partition)
+			case r.Response.StartedMs != 0 && r.Response.StartedMs < q.Commit.StartMs:
+				intact[q.Partition] = true
+			}
+		}
+	}
+	if slices.ContainsFunc(lost, func(tp kafka.TopicPartition) bool { return !intact[tp] }) {
+		return coordinator.ErrRecordsLost
 	}
 	return nil
 }
@@ -122,6 +140,7 @@ func (s *Syncer) serve(_ context.Context, requests []syncRequest) (response sync
 		}
 	}
 	_ = group.Wait()
+	response.StartedMs = s.startedMs
 	for i, err := range errs {
 		if err != nil { // the log directory reports the cause
 			response.Failed = append(response.Failed, requests[i].Partition)
