@@ -41,6 +41,7 @@ func (e peerError) Error() string { return kerr.TypedErrorForCode(int16(e)).Mess
 // repairPeers lists the other replicas, starting with those in the ISR. The leader epoch in each request ensures that
 // no election has happened since.
 func (r *replication) repairPeers(p *Partition) (peers []*repairPeer) {
+	absent := r.absentSinceElection(p)
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	s := p.state
@@ -51,6 +52,9 @@ func (r *replication) repairPeers(p *Partition) (peers []*repairPeer) {
 		peer := &repairPeer{partition: p, id: id, leaderEpoch: s.LeaderEpoch}
 		if s.inSync(id) && s.inSync(p.nodeID) {
 			peer.agreesBelow = p.hw.Load()
+		}
+		if slices.Contains(absent, id) {
+			peer.unreachable = errors.New("it is fenced")
 		}
 		peers = append(peers, peer)
 	}

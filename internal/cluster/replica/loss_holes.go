@@ -65,6 +65,25 @@ func (p *Partition) absentReplicas(image *metadata.Image) []int32 {
 	})
 }
 
+func (r *replication) passedOver(p *Partition) []int32 {
+	if ids, found := r.repairs.passedOver.Load(p); found {
+		return ids.([]int32)
+	}
+	return nil
+}
+
+// absentSinceElection returns the replicas that a repair does not ask, because clients would wait for a connection
+// timeout in every attempt. It returns none during a reassignment, because a standby runs although it is fenced.
+func (r *replication) absentSinceElection(p *Partition) []int32 {
+	passedOver := r.passedOver(p)
+	if len(passedOver) == 0 || p.State().Adding > 0 {
+		return nil
+	}
+	return slices.DeleteFunc(p.absentReplicas(r.image.Load()), func(id int32) bool {
+		return !slices.Contains(passedOver, id)
+	})
+}
+
 // giveUpHoles is called after repeated failures of a repair.
 func (r *replication) giveUpHoles(p *Partition, log *commitlog.Log, schedule *giveUpSchedule) {
 	if p.acceptsLoss() {
@@ -73,10 +92,7 @@ func (r *replication) giveUpHoles(p *Partition, log *commitlog.Log, schedule *gi
 	if p.State().Leader != p.nodeID || r.Clock().Before(schedule.due) {
 		return
 	}
-	loss := decidedLoss{holes: log.Holes()}
-	if ids, found := r.repairs.passedOver.Load(p); found {
-		loss.passedOver = ids.([]int32)
-	}
+	loss := decidedLoss{holes: log.Holes(), passedOver: r.passedOver(p)}
 	awaited := func(id int32) bool { return !slices.Contains(loss.passedOver, id) }
 	if !slices.ContainsFunc(loss.holes, loss.includes) || slices.ContainsFunc(p.absentReplicas(r.image.Load()), awaited) {
 		return

@@ -170,12 +170,20 @@ type Hole struct {
 func (l *Log) Holes() (holes []Hole) {
 	for _, s := range l.view.Load().segments {
 		for _, h := range s.Holes() {
-			content, err := vfs.ReadFile(l.o.FS, l.path(layout.HoleMarkerName(h.From)))
 			span := restore.OffsetSpan{First: h.From, Last: h.To - 1}
-			holes = append(holes, Hole{span, err == nil && string(content) == layout.DiscardedHole})
+			holes = append(holes, Hole{span, l.marksDiscardedHole(layout.HoleMarkerName(h.From))})
 		}
 	}
 	return holes
+}
+
+// marksDiscardedHole reports whether a file in the log's directory is the marker of a [Hole] that is Discarded.
+func (r *Reader) marksDiscardedHole(name string) bool {
+	if _, isMarker := layout.ParseHoleMarker(name); !isMarker {
+		return false
+	}
+	content, err := vfs.ReadFile(r.o.FS, r.path(name))
+	return err == nil && string(content) == layout.DiscardedHole
 }
 
 func (l *Log) firstHole() (segment.Corruption, bool) {

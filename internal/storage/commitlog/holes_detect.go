@@ -129,6 +129,9 @@ func CheckIntact(o Options, known evidence.Log) error {
 	}
 	if !o.Sole {
 		known.Segments, known.Snapshots, known.Others = found.logs, found.snapshots, found.others
+		if !known.Clean { // the controller expects torn writes after a crash, so those of an earlier crash change nothing
+			known.Others = slices.DeleteFunc(slices.Clone(known.Others), r.marksDiscardedHole)
+		}
 		if epochs, err := checkpoint.OpenLeaderEpochs(r.o.FS, r.path(checkpoint.LeaderEpochFile)); err == nil {
 			known.Epochs = epochs.Entries()
 		} else if !errors.As(err, new(*checkpoint.MalformedError)) {
