@@ -75,6 +75,37 @@ func TestRebootBesideADeadNode(t *testing.T) {
 	})
 }
 
+func TestCrashOfAllNodesWithANonVoter(t *testing.T) {
+	options := cluster.Options{Combined: cluster.AllGo, Brokers: []cluster.Program{cluster.Go}}
+	crash := func(t *testing.T, c *cluster.Cluster) outage {
+		o := outage{c, t}
+		c.AwaitVoters(t)
+		c.CreateTopic(t, outageTopic, map[string]string{"min.insync.replicas": "2"}, []int32{1, 2, 4})
+		o.write(10)
+		o.killAll()
+		return o
+	}
+	runWithAndWithoutELR(t, options, scenarios{
+		"it stays down": func(t *testing.T, c *cluster.Cluster) {
+			o := crash(t, c)
+			o.startWithout(4)
+			o.wantLeaderAfter(c.SessionTimeout + electionBound)
+			o.wantRecords(10)
+		},
+		"it returns": func(t *testing.T, c *cluster.Cluster) {
+			o, start := crash(t, c), time.Now()
+			for _, n := range c.Nodes() {
+				n.Launch(t)
+			}
+			if c.Broker(1).AwaitReady(t); time.Since(start) >= c.SessionTimeout {
+				t.Error("a voter has waited for the session of a broker that is back")
+			}
+			c.Broker(4).AwaitReady(t)
+			o.wantRecords(10)
+		},
+	})
+}
+
 func TestRecoveryTimeout(t *testing.T) {
 	// Broker 1 is away, and broker 3 was the last leader.
 	during := func(wait func(outage)) scenarioFunc {

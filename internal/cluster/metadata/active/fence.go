@@ -100,17 +100,20 @@ func (c *Controller) nextExpired() (expiredSession, bool) {
 	}), true
 }
 
-// canEnd reports whether a session can end now. That of a restarted node outlasts those of the voters that this
+// canEnd reports whether a session can end now. That of a restarted node outlasts those of the nodes that this
 // Controller has not heard from. After a crash of all nodes, one that stays down would otherwise always be the last
 // member of its ISRs. The caller holds sessions.mu.
 func (c *Controller) canEnd(l liveness, peers []Peer) bool {
-	if l != restarted {
+	if l != restarted || len(peers) == 0 { // a single node never fences the Kafka brokers in its metadata
 		return l != running
 	}
-	return !slices.ContainsFunc(peers, func(p Peer) bool {
-		s := c.sessions.byBroker[p.ID]
-		return s != nil && s.alive.IsZero() && !c.isCurrent(p)
-	})
+	for id, s := range c.sessions.byBroker {
+		p, _ := findPeer(peers, id)
+		if id != c.opts.NodeID && s.alive.IsZero() && c.sessions.claims[id] == nil && !c.isCurrent(p) {
+			return false
+		}
+	}
+	return true
 }
 
 // excludePause extends the sessions by the time for which this process was paused. The heartbeats from that time are

@@ -139,13 +139,22 @@ func TestRestartOfAllNodes(t *testing.T) {
 	n.replace(2, 2)
 	n.refuse(3)
 	n.pass(1)
-	n.expectFenced("a second after the start", 1, 2, 3)
+	n.expectFenced("while broker 4 is silent", 3)
+	n.pass(2, 4)
+	n.expectFenced("after its heartbeat", 1, 2, 3)
 	must.Succeed(t, n.enrol(1, 2))
 	must.Succeed(t, n.enrol(2, 2))
 	n.pass(1, 1, 2)
 	if p := n.Image().Topic("a").Partition(0); !slices.Contains([]int32{1, 2}, p.Leader) {
 		t.Errorf("the partition waits for the node that is not back: %+v", p)
 	}
+}
+
+func TestOnlyVoterRegistersBesideASilentBroker(t *testing.T) {
+	n := newNode(t, vfs.NewMem())
+	n.serve(1, 2)
+	n.restart()
+	must.Succeed(t, n.enrol(1, 2))
 }
 
 func TestSilentVoterIsFencedBeforeRestartedOnes(t *testing.T) {
