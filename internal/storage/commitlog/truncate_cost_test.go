@@ -6,15 +6,16 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/producerstate"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
 )
 
-// appendLarge appends batches of 512 KiB up to the offset end. The high watermark stays two batches behind.
+// appendLarge appends batches up to the offset end, 16 for each savepoint. The high watermark stays two batches behind.
 func appendLarge(t *testing.T, w *testLog, producer, end int64) {
 	t.Helper()
-	value := strings.Repeat("x", 512<<10)
+	value := strings.Repeat("x", producerstate.SavepointBytes/16)
 	for w.log.EndOffset() < end {
 		w.nowMs++
 		batch := newBatch(record.None, producer, w.seq[producer], []row{{ts: w.nowMs, value: value}})
@@ -57,7 +58,7 @@ func TestTruncationReplaysOnlyTheEndOfASegment(t *testing.T) {
 				must.Succeed(t, w.open())
 			}
 			// A replay of the whole segment would notice this.
-			must.Succeed(t, w.mem.FlipBit(segmentPath(0, layout.Log), 4<<20, 0))
+			must.Succeed(t, w.mem.FlipBit(segmentPath(0, layout.Log), producerstate.SavepointBytes/2, 0))
 			must.Succeed(t, w.log.TruncateTo(32))
 			if len(w.log.CorruptRanges()) > 0 {
 				t.Error("the truncation read the start of the segment")

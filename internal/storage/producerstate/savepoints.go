@@ -3,8 +3,9 @@ package producerstate
 import "slices"
 
 const (
-	// SavepointBytes is the least amount of log between two savepoints.
-	SavepointBytes = 8 << 20
+	// SavepointBytes is the least amount of log between two savepoints. It is small, because an election under load
+	// truncates many replicas, and each one reads its log from the last savepoint on.
+	SavepointBytes = 256 << 10
 	// savepointBytesPerProducer keeps the cost of a savepoint small compared with that of the appends.
 	savepointBytesPerProducer = 4 << 10
 )
