@@ -25,12 +25,13 @@ import (
 	"tidemark/test/golden"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 )
 
 // TestCatGolden reads every intact partition and compares the records with what Kafka's consumer read.
 func TestCatGolden(t *testing.T) {
-	for _, c := range sample(golden.Cases(t), 3) {
+	for _, c := range trial.Sample(3, golden.Cases(t)) {
 		if !c.Has(golden.Dir0) || strings.HasPrefix(c.Name, "10-") || c.Info.Topic == "" || c.Name == "08-delete-records" {
 			continue
 		}
@@ -139,7 +140,7 @@ func TestTransactionsGolden(t *testing.T) {
 // TestExportGolden exports ranges of every intact partition: the copy is intact, and holds the same records.
 func TestExportGolden(t *testing.T) {
 	cases := golden.Cases(t, "01-seed", "02-", "03-", "04-", "05-", "06-", "07-", "12-shapes", "12-max")
-	for _, c := range sample(cases, 3) {
+	for _, c := range trial.Sample(3, cases) {
 		t.Run(c.Name, func(t *testing.T) {
 			fsys, dir := offlinetest.Load(t, c, golden.Dir0)
 			from := offlinetest.Target(t, fsys, dir)
@@ -318,16 +319,6 @@ func basesOf(t *testing.T, fsys vfs.FS, dir string) (bases []int64) {
 		t.Fatal(err)
 	}
 	return bases
-}
-
-// sample returns all elements or, with -short, every n-th.
-func sample[T any](all []T, n int) (out []T) {
-	for i, v := range all {
-		if !testing.Short() || i%n == 0 {
-			out = append(out, v)
-		}
-	}
-	return out
 }
 
 // TestCatContinuesAfterCorruption removes bytes from a batch. All other batches must still be printed and exported.

@@ -47,7 +47,8 @@ func (r *runner) run(ctx context.Context, p goPackage) error {
 // build compiles the tests of the package in dir, and returns the selected ones.
 func (r *runner) build(dir, overlay string) ([]*test, error) {
 	binary := filepath.Join(r.tmp, strings.ReplaceAll(dir, "/", "_")+".test")
-	_, err := output("go", "test", "-c", "-vet=off", "-ldflags=-s", "-overlay", overlay, "-o", binary, "./"+dir)
+	_, err := output("go", "test", "-c", "-vet=off", "-tags=long", "-ldflags=-s", "-overlay", overlay, "-o", binary,
+		"./"+dir)
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"tidemark/test/harness/connecttest"
 	"tidemark/test/harness/node"
 	"tidemark/test/harness/simnet"
+	"tidemark/test/harness/trial"
 )
 
 // startCluster starts controller 0 and the brokers 1 to 3, and returns the nodes by id.
@@ -99,7 +100,7 @@ var clusterCures = []struct {
 }
 
 func TestAdviceCuresTheCluster(t *testing.T) {
-	for _, c := range clusterCures {
+	for _, c := range trial.Sample(4, clusterCures) {
 		t.Run(c.cause, func(t *testing.T) {
 			t.Parallel()
 			simnet.Run(t, func(t *testing.T, nw *simnet.Network) {

@@ -17,6 +17,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/observe/why"
 	"tidemark/test/harness/must"
+	"tidemark/test/harness/trial"
 )
 
 // cure is a problem that must disappear when its advice is followed.
@@ -299,7 +300,7 @@ func (w *fixture) lists(filter string) func() bool {
 }
 
 func TestAdviceCuresTheProblem(t *testing.T) {
-	for _, c := range cures {
+	for _, c := range trial.Sample(4, cures) {
 		t.Run(c.cause, func(t *testing.T) {
 			t.Parallel()
 			simulate(t, true, func(_ *testing.T, w *fixture) { c.check(w) })

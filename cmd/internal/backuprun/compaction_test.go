@@ -166,7 +166,7 @@ func (l *compactedLog) expectValuesAtEnd(r Result) {
 }
 
 func TestRandomCompactionDuringBackups(t *testing.T) {
-	for seed := range trial.Seeds(t, 6) {
+	for seed := range trial.Seeds(t, trial.Count(6, 1)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			l := newCompactedLog(t, seed)
 			var points []Result

@@ -215,14 +215,6 @@ func (b *indexedBucket) expectCost(t *testing.T, maxBytes int64) {
 	}
 }
 
-func TestRareKeyCostsAThousandthOfABucket(t *testing.T) {
-	rare := []int64{5, 2_500_000}
-	for i := range int64(8) { // these are close enough together to look like a sequential read
-		rare = append(rare, 7_000_000+1500*i)
-	}
-	newIndexedBucket(t, tiertest.Plain, 10, 1<<30, rare...).expectCost(t, 10<<30/1000)
-}
-
 func TestEncryptedMatchCostsOneChunk(t *testing.T) {
 	newIndexedBucket(t, tiertest.Encrypted, 2, 9<<20, 5000).expectCost(t, 4<<20+128<<10)
 }

@@ -1,6 +1,7 @@
 package logcmd
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -157,4 +158,14 @@ func TestLongSearchOfAClusterPrintsProgress(t *testing.T) {
 			t.Errorf("got %q", out.String())
 		}
 	})
+}
+
+// positions reduces the output of cat to its first two columns.
+func positions(out string) string {
+	var text []byte
+	for line := range strings.Lines(out) {
+		columns := strings.SplitN(line, "\t", 3)
+		text = fmt.Appendln(text, columns[0], columns[1])
+	}
+	return string(text)
 }

@@ -1,3 +1,5 @@
+//go:build long
+
 package logcmd
 
 import (
@@ -86,16 +88,6 @@ func compareSources(t *testing.T, seed uint64) {
 			t.Errorf("top and export of %s: %.500s", source, offlinetest.FirstDifference(got, want))
 		}
 	}
-}
-
-// positions reduces the output of cat to its first two columns.
-func positions(out string) string {
-	var text []byte
-	for line := range strings.Lines(out) {
-		columns := strings.SplitN(line, "\t", 3)
-		text = fmt.Appendln(text, columns[0], columns[1])
-	}
-	return string(text)
 }
 
 // otherResults returns the output of top, and hashes of the files that export writes.

@@ -69,7 +69,7 @@ func (w *testLog) committed() (offsets []int64) {
 }
 
 func TestAcceptLossKeepsEverythingElse(t *testing.T) {
-	for i := range uint64(200) {
+	for i := range uint64(trial.Count(200, 30)) {
 		seed := trial.Seed(t)*1000 + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 1))

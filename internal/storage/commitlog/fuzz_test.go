@@ -14,13 +14,14 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/test/golden"
 	"tidemark/test/harness/must"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 )
 
 // FuzzOpen opens a log with any bytes in its .log, as after a crash and as after a clean shutdown. It must open, serve
 // nothing but good batches, take an append, and have lost no byte but zeros at the end.
 func FuzzOpen(f *testing.F) {
-	for _, c := range Sample(4, golden.Cases(f, "01-", "05-", "06-transactions", "11-", "12-shapes")) {
+	for _, c := range trial.Sample(4, golden.Cases(f, "01-", "05-", "06-transactions", "11-", "12-shapes")) {
 		logs, err := filepath.Glob(filepath.Join(c.TreePath(f, golden.Final), "*.log"))
 		if err != nil {
 			f.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/golden"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 )
 
@@ -261,7 +262,7 @@ func TestGoldenIndexesRebuiltInPlace(t *testing.T) {
 	if testing.Short() {
 		corruptions = corruptions[:2]
 	}
-	for _, c := range Sample(4, golden.Cases(t, "02-", "03-", "05-", "06-", "11-", "12-")) {
+	for _, c := range trial.Sample(4, golden.Cases(t, "02-", "03-", "05-", "06-", "11-", "12-")) {
 		for _, corruption := range corruptions {
 			t.Run(c.Name+"/"+corruption, func(t *testing.T) {
 				o := goldenOptions(t, c, golden.Final)

@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/storage/seals"
 	"tidemark/record"
 	"tidemark/test/harness/must"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 )
 
@@ -80,7 +81,7 @@ func TestOfflineLookup(t *testing.T) {
 		}
 	}
 	logs := unsealedLogs(t)
-	for _, name := range Sample(2, slices.Sorted(maps.Keys(logs))) {
+	for _, name := range trial.Sample(2, slices.Sorted(maps.Keys(logs))) {
 		w := logs[name]
 		indexes := files(t, w.mem, testDir)
 		for file := range indexes {

@@ -6,13 +6,14 @@ import (
 
 	"tidemark/internal/storage/commitlog"
 	"tidemark/test/golden"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 )
 
 // TestReaderResults opens every golden directory, the corrupt ones too, for reading only: it must open, answer as the
 // same directory opened by a broker after a clean shutdown where that one opens, and write nothing.
 func TestReaderResults(t *testing.T) {
-	for _, c := range commitlog.Sample(4, golden.Cases(t)) {
+	for _, c := range trial.Sample(4, golden.Cases(t)) {
 		for _, tree := range []golden.Tree{golden.Dir0, golden.Before, golden.After} {
 			if !c.Has(tree) {
 				continue

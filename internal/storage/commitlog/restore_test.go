@@ -15,6 +15,7 @@ import (
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/test/harness/must"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -71,7 +72,7 @@ func TestCopyOfACompactedLogNeverShowsAbortedRecords(t *testing.T) {
 					}
 					r.repairWithout(c.removed...)
 				})
-				for _, one := range append(Sample(7, crashed), r) {
+				for _, one := range append(trial.Sample(7, crashed), r) {
 					if one != r {
 						one.opened().log.o.FirstDirty = 4
 					}

@@ -16,6 +16,7 @@ import (
 
 	"tidemark/record"
 	"tidemark/test/harness/must"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -290,7 +291,7 @@ func parseScript(text string) []command {
 // log is opened again. A short run takes every second script.
 func TestEachFailure(t *testing.T) {
 	all := scripts(t)
-	for _, name := range Sample(4, slices.Sorted(maps.Keys(all))) {
+	for _, name := range trial.Sample(4, slices.Sorted(maps.Keys(all))) {
 		t.Run(name, func(t *testing.T) { failEverywhere(t, all[name], 0) })
 	}
 	t.Run("synced together", func(t *testing.T) { failEverywhere(t, script, 1) })

@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/harness/must"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -195,7 +196,7 @@ func TestSplitKeepsTransactions(t *testing.T) {
 // TestSplitSurvivesFailures lets every call of the disk fail in turn while a segment is split, and cuts the power
 // there: the next startup has every record.
 func TestSplitSurvivesFailures(t *testing.T) {
-	for _, offsets := range Sample(2, [][]int64{{57, 58, 5_000_000_000, 5_000_000_007}, farOffsets}) {
+	for _, offsets := range trial.Sample(2, [][]int64{{57, 58, 5_000_000_000, 5_000_000_007}, farOffsets}) {
 		var w *testLog
 		fresh := func() vfs.FS {
 			w = wideLog(t, offsets, true)
@@ -210,7 +211,7 @@ func TestSplitSurvivesFailures(t *testing.T) {
 			if err == nil {
 				err = w.log.Abandon()
 			}
-			for i, keep := range Sample(6, []float64{0, 0.5, 0.5, 0.5, 0.5, 1}) {
+			for i, keep := range trial.Sample(6, []float64{0, 0.5, 0.5, 0.5, 0.5, 1}) {
 				after := w.crash(rand.New(rand.NewPCG(runs, uint64(i))), keep)
 				must.Succeed(t, after.open())
 				if cerr := after.check(); cerr != nil {

@@ -45,6 +45,22 @@ func Seeds(t testing.TB, n int) iter.Seq[uint64] {
 	}
 }
 
+// Count returns the number of cases to run: usual, or short with the flag -short.
+func Count(usual, short int) int {
+	if testing.Short() {
+		return short
+	}
+	return usual
+}
+
+// Sample returns all cases or, with -short, every n-th case.
+func Sample[T any](n int, cases []T) (some []T) {
+	for i := 0; i < len(cases); i += Count(1, n) {
+		some = append(some, cases[i])
+	}
+	return some
+}
+
 // Scale returns the factor by which a test multiplies its usual number of cases or rounds.
 func Scale(t testing.TB) int {
 	t.Helper()
