@@ -238,6 +238,7 @@ func TestUncleanRecoveryWithSecuredControllers(t *testing.T) {
 		o.write(30)
 		for _, n := range c.Brokers {
 			n.PowerOff(t, scenario.NewRand(t))
+			time.Sleep(15 * time.Second) // outlasts the session, so broker 3 becomes the last leader
 		}
 		for _, n := range c.Brokers[:2] {
 			n.Start(t)
