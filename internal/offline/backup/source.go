@@ -1,0 +1,99 @@
+package backup
+
+import (
+	"slices"
+	"sort"
+	"sync"
+
+	"tidemark/internal/offline/scan"
+	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/segment"
+	"tidemark/record"
+)
+
+// Source returns the partition as a restore would create it, so no transaction is open. Its first read verifies all
+// segments before it yields a batch.
+func (l Log) Source() scan.Source { return pointSource{l, sync.OnceValues(l.findAborted)} }
+
+type pointSource struct {
+	log     Log
+	aborted func() (abortedRanges, error)
+}
+
+func (s pointSource) Info() scan.Info {
+	return scan.Info{TopicID: s.log.Topic.ID, Start: s.log.Start, Stable: s.log.End, End: s.log.End}
+}
+
+func (pointSource) Announce(scan.Query) {}
+
+func (s pointSource) Read(q scan.Query, emit func(batches []byte) error) error {
+	aborted, err := s.aborted()
+	if err != nil {
+		return err
+	}
+	l, part, next := s.log, *s.log.Partition, q.From
+	l.Partition, part.Files = &part, part.Files.from(q.From)
+	part.Files.Segments = slices.DeleteFunc(slices.Clone(part.Files.Segments),
+		func(s Segment) bool { return s.Base >= q.To })
+	err = l.Read(func(batches []byte) error {
+		selected, before := batches[:0], next
+		for b, err := range batchlog.Split(batches) {
+			if err != nil {
+				return err
+			}
+			if b.Header.LastOffset < q.From || next >= q.To {
+				continue
+			}
+			if next = min(b.Header.NextOffset(), q.To); !q.Committed || !aborted.contain(b.Header) {
+				selected = append(selected, b.Bytes...)
+			}
+		}
+		if q.Progress(next - before); len(selected) == 0 {
+			return nil
+		}
+		return emit(selected)
+	})
+	if err == nil {
+		q.Progress(q.To - next)
+	}
+	return err
+}
+
+// abortedRanges holds the aborted transactions of each producer, in log order.
+type abortedRanges map[int64][]offsetRange
+
+type offsetRange struct{ from, to int64 }
+
+func (a abortedRanges) contain(h record.Header) bool {
+	all := a[h.ProducerID]
+	i := sort.Search(len(all), func(i int) bool { return all[i].to > h.BaseOffset })
+	return h.IsTransactional() && i < len(all) && all[i].from <= h.BaseOffset
+}
+
+func (l Log) findAborted() (abortedRanges, error) {
+	aborted, open := abortedRanges{}, map[int64]int64{}
+	err := l.Read(func(batches []byte) error {
+		for b, err := range batchlog.Split(batches) {
+			if err != nil {
+				return err
+			}
+			h := b.Header
+			switch first, isOpen := open[h.ProducerID]; {
+			case h.IsControl() && isOpen:
+				if aborts, _ := segment.IsAbort(h, func() ([]byte, error) { return b.Bytes, nil }); aborts {
+					aborted[h.ProducerID] = append(aborted[h.ProducerID], offsetRange{first, h.BaseOffset})
+				}
+				delete(open, h.ProducerID)
+			case h.IsTransactional() && !h.IsControl() && !isOpen:
+				open[h.ProducerID] = h.BaseOffset
+			}
+		}
+		return nil
+	})
+	for producer, first := range open {
+		if !slices.Contains(l.Commit, producer) {
+			aborted[producer] = append(aborted[producer], offsetRange{first, l.End})
+		}
+	}
+	return aborted, err
+}
