@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/logcmd"
 	"tidemark/cmd/internal/logformat"
 	"tidemark/internal/base/memlimit"
 	"tidemark/internal/broker"
@@ -103,6 +104,7 @@ const serveExample = `  tidemark serve
   tidemark serve --config server.properties --set num.partitions=3
   tidemark serve --config server.properties --check
   tidemark serve --read-only /mnt/snapshot/kafka-logs
+  tidemark serve --read-only /backup --point 42
   tidemark serve --read-only s3://my-bucket/cluster-1 --config server.properties
   tidemark serve --read-only /tmp/orders-0 /tmp/orders-1 --listen 127.0.0.1:9192
 
@@ -122,7 +124,8 @@ type serveOptions struct {
 	readOnly, acceptStrays      bool
 	acceptLostLogs, check       bool
 	dirs                        []string // arguments of --read-only
-	kafkaDefaults               bool     // use Kafka's default log directory and listener
+	point                       logcmd.PointNumber
+	kafkaDefaults               bool // use Kafka's default log directory and listener
 }
 
 func serveCommand(env *cli.Env) *cobra.Command {
@@ -152,6 +155,7 @@ func serveCommand(env *cli.Env) *cobra.Command {
 	f.StringVar(&o.join, "join", "", "run as a broker in the cluster that has a controller at `HOST:PORT`")
 	f.StringArrayVar(&o.set, "set", nil, "set a config, as in `key=value`; may be repeated")
 	f.BoolVar(&o.readOnly, "read-only", false, "serve the DIRs without changing anything in them")
+	o.point.AddTo(cmd)
 	f.BoolVar(&o.check, "check", false, "report startup warnings and errors without starting or changing anything")
 	f.BoolVar(&o.acceptStrays, "accept-strays", false,
 		"rename partition directories that are not in the metadata to *-stray instead of refusing to start")
@@ -182,7 +186,7 @@ func serve(ctx context.Context, env *cli.Env, o serveOptions) error {
 		from.warn(logger, o.config)
 	}
 	options := broker.Options{Properties: from.properties, LostGuards: from.lost, Logger: logger, LogLevel: level,
-		AcceptStrays: o.acceptStrays, AcceptLostLogs: o.acceptLostLogs}
+		AcceptStrays: o.acceptStrays, AcceptLostLogs: o.acceptLostLogs, RestorePoint: int(o.point)}
 	if o.readOnly {
 		if options.ReadOnly = o.dirs; len(o.dirs) == 0 {
 			options.ReadOnly = from.readOnlyDirs()

@@ -40,6 +40,8 @@ type Options struct {
 	// ReadOnly lists paths to serve without changing anything on disk: log directories, other directories that contain
 	// partition directories, or individual partition directories. If it is set, log.dirs is ignored.
 	ReadOnly []string
+	// RestorePoint, unless 0, selects a point of the backups in ReadOnly.
+	RestorePoint int
 	// SystemProperties are the -D options of KAFKA_OPTS, which may name the JAAS file.
 	SystemProperties map[string]string
 	// LostGuards are the protections requested by settings that config.ListenOn has removed from Properties.

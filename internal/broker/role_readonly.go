@@ -24,7 +24,8 @@ type readOnlyRole struct {
 
 // configure looks for the partitions first, because the configs depend on the result.
 func (r *readOnlyRole) configure(p *process) (_ *baseNode, err error) {
-	if r.found, err = readonly.Find(p.opts.FS, p.opts.Network, p.opts.ReadOnly, p.opts.Properties, p.log); err != nil {
+	r.found, err = readonly.Find(p.opts.FS, p.opts.Network, p.opts.ReadOnly, p.opts.RestorePoint, p.opts.Properties, p.log)
+	if err != nil {
 		return nil, err
 	}
 	p.opts.FS = r.found.FS()

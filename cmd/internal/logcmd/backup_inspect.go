@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"strings"
 	"text/tabwriter"
 
@@ -16,7 +15,6 @@ import (
 	"tidemark/internal/human/printable"
 	"tidemark/internal/offline/backup"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/logdir"
 )
 
 const backupListHelp = `List prints the restore points of a backup, oldest first. SIZE is the amount of data that a
@@ -157,10 +155,9 @@ func (o *options) verifyBackup(c *cobra.Command, args []string) error {
 
 // sizeOfBackup is an estimate for the progress bar, so it ignores errors.
 func (o *options) sizeOfBackup(path string) (bytes int64) {
-	retired, _ := filepath.Glob(filepath.Join(path, logdir.BackupRetiredDir, "*"))
-	for _, dir := range append(retired, path) {
-		targets, _ := target.Resolve(o.fs, []string{dir})
-		bytes += target.SizeBytes(o.fs, targets)
+	dirs, _ := backup.Dir{FS: o.fs, Path: path}.CopyDirs()
+	for _, dir := range dirs {
+		bytes += target.SizeBytes(o.fs, []target.Target{{Dir: dir}})
 	}
 	return bytes
 }

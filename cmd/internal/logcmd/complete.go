@@ -30,7 +30,7 @@ func (o *options) completePartitions(_ *cobra.Command, args []string, prefix str
 // complete offers completions for the last element of a comma-separated list.
 func (o *options) complete(args []string, prefix string, name func(target.Target) string) ([]string,
 	cobra.ShellCompDirective) {
-	targets, err := target.Resolve(o.fs, args)
+	targets, err := o.resolvePaths(args)
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}

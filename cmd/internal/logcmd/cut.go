@@ -94,7 +94,7 @@ func (o *options) cut(ctx context.Context, args []string, f cutFlags) error {
 	if in.settings, err = o.settings(); err != nil {
 		return err
 	}
-	found, err := o.resolve(args)
+	found, err := o.resolveFiles(args)
 	if err != nil {
 		return err
 	}

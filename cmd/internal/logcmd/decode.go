@@ -100,6 +100,9 @@ func (o *options) schemasFromTopic(d decodeFlags, args []string, in input) (*sch
 	partitionDir := d.schemas
 	if partitionDir != "" {
 		args, in.targets = []string{partitionDir}, nil
+		if err := o.mountBackups(args); err != nil {
+			return nil, err
+		}
 	}
 	if found := o.findSchemas(args, in.targets); found != "" {
 		partitionDir = found

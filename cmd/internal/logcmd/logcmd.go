@@ -24,6 +24,9 @@ running or stopped broker, or be a copy, a snapshot, or what is left of a failed
 DIR is a partition directory (.../orders-0), a log directory (an entry of log.dirs, with all
 its partitions), or individual files of a partition (.../00000000000000000000.log).
 
+DIR can also be a backup, or BACKUP/orders-0. The commands read the latest copy of each
+partition, including deleted topics, or the restore point that --point selects.
+
 For tiered storage, the commands that read records also accept s3://BUCKET/PREFIX, or a
 directory of such objects. Append /TOPIC or /TOPIC-PARTITION to narrow the selection. The
 endpoint and keys come from --config or the AWS_ environment variables. Given a local
@@ -78,6 +81,7 @@ type options struct {
 	ctx        context.Context   // the running subcommand's context
 	properties map[string]string // cached contents of --config
 	tiers      remoteMounts
+	backups    backupViews
 	live       clusterConnection
 	omitted    omissions
 
@@ -127,6 +131,9 @@ func Command(env *cli.Env) *cobra.Command {
 		if !slices.Contains(nodeCommands, sub.Name()) {
 			sub.Flags().BoolVar(&o.omitted.fail, "fail-if-partial", false,
 				"exit with 1 if selected partitions or offsets are omitted")
+		}
+		if slices.Contains(pointCommands, sub.Name()) {
+			o.backups.point.AddTo(sub)
 		}
 		if !strings.Contains(sub.Long, ExitPrefix) {
 			sub.Long += "\n\n" + ExitPrefix + " 0 success, 1 a partial result with --fail-if-partial, 2 the command failed."

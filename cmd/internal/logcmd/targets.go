@@ -59,7 +59,7 @@ func (o *options) targetsToChange(args []string) ([]target.Target, *target.Setti
 // targets returns the local partitions in args that match --topic and --partition, for a subcommand that maintains
 // files. It reports absent partitions only with --topic or --fail-if-partial.
 func (o *options) targets(args []string, settings *target.Settings) ([]target.Target, error) {
-	all, err := o.resolve(args)
+	all, err := o.resolveFiles(args)
 	if err != nil {
 		return nil, err
 	}
@@ -98,13 +98,14 @@ func (o *options) resolve(args []string) ([]target.Target, error) {
 	if err := o.rejectBuckets(args); err != nil {
 		return nil, err
 	}
-	all, err := target.Resolve(o.fs, args)
+	all, err := o.resolvePaths(args)
 	if err != nil {
 		for _, arg := range args {
 			err = mount.SuggestPrefix(o.fs, arg, err)
 		}
 		return nil, err
 	}
+	o.explainBackups(all)
 	for _, dir := range target.ZooKeeperModeDirs(o.fs, all) {
 		o.env.Advise("%s is from ZooKeeper mode: its topic configs are in ZooKeeper, and are not known here", dir)
 	}

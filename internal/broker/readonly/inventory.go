@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/config"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/offline/backup"
 	"tidemark/internal/offline/mount"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
@@ -39,7 +40,8 @@ type Inventory struct {
 	stored        *metadata.Image       // from the metadata log; empty if there is none
 	storedIn      string                // the log directory with that metadata log, or ""
 	// unreadable is the error from reading the metadata log, if any. The stored image may then be out of date.
-	unreadable error
+	unreadable    error
+	backupConfigs map[string]map[string]string // by topic
 
 	node      *config.Node // set by ReadStores
 	store     tier.Settings
@@ -52,13 +54,18 @@ type Inventory struct {
 }
 
 // Find looks for partitions in paths. [Inventory.ReadStores] later adds those in the remote storage that properties
-// configure.
-func Find(fsys vfs.FS, nw network.Network, paths []string, properties map[string]string, log *slog.Logger,
+// configure. A point other than 0 selects a restore point of the backups among paths.
+func Find(fsys vfs.FS, nw network.Network, paths []string, point int, properties map[string]string, log *slog.Logger,
 ) (*Inventory, error) {
+	var backups backup.Views
+	fsys, err := backups.Mount(fsys, paths, point)
+	if err != nil {
+		return nil, fmt.Errorf("serve read-only: %w", err)
+	}
 	f := &Inventory{base: fsys, fs: vfs.Overlay(fsys), log: log, given: paths,
 		partitionDirs: map[string][]logdir.PartitionDir{}, paths: map[kafka.TopicPartition]string{},
 		ids: map[string]kafka.UUID{}, idFrom: map[string]string{}, nodeID: -1,
-		inBuckets: map[string]bucketTopic{}, tiered: map[string]bool{},
+		inBuckets: map[string]bucketTopic{}, tiered: map[string]bool{}, backupConfigs: map[string]map[string]string{},
 		tier: frozenTier{fixed: map[partitionKey]commitlog.RemoteLog{}}}
 	f.store, f.storeErr = config.StoreSettings(properties)
 	f.store.S3.Network = nw
@@ -98,6 +105,11 @@ func Find(fsys vfs.FS, nw network.Network, paths []string, properties map[string
 	}
 	if err := f.addDeleted(deleted); err != nil {
 		return nil, err
+	}
+	for _, v := range backups {
+		if err := f.addBackup(v); err != nil {
+			return nil, fmt.Errorf("serve read-only: %w", err)
+		}
 	}
 	f.readStoredMetadata()
 	return f, f.checkTopicIDs()

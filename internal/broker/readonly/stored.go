@@ -33,7 +33,7 @@ func (f *Inventory) readStoredMetadata() {
 			f.stored, f.storedIn = image, dir
 		}
 	}
-	if f.storedIn == "" && len(f.buckets) == len(f.given) {
+	if f.storedIn == "" && (len(f.buckets) == len(f.given) || len(f.backupConfigs) > 0) {
 		return
 	}
 	if f.storedIn == "" {
@@ -81,9 +81,12 @@ func (f *Inventory) storedPartitions(topic string) int32 {
 	return int32(stored.NumPartitions())
 }
 
-// topicConfigs returns a topic's configs from the metadata log or a bucket.
+// topicConfigs returns a topic's configs from the metadata log, a backup or a bucket.
 func (f *Inventory) topicConfigs(topic string) map[string]string {
-	configs := f.inBuckets[topic].configs
+	configs, inBackup := f.backupConfigs[topic]
+	if !inBackup {
+		configs = f.inBuckets[topic].configs
+	}
 	if f.storedTopic(topic) != nil {
 		configs = f.stored.Config(metadata.TopicConfigs(topic)).Map()
 	}

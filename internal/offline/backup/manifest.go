@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,7 +15,7 @@ import (
 )
 
 // version applies to all JSON files of a backup.
-const version = 1
+const version = 2
 
 // ErrNewer means that a file has a version that this release cannot read.
 var ErrNewer = errors.New("use a newer release of Tidemark")
@@ -51,11 +52,11 @@ func readJSON(fsys vfs.FS, name string, content any) error {
 	var compact bytes.Buffer
 	switch {
 	case file.Version > version:
-		return fmt.Errorf("%s has version %d, but this release reads only version %d: %w", name, file.Version, version,
-			ErrNewer)
+		return fmt.Errorf("%s has version %d, but this release reads only up to version %d: %w", name, file.Version,
+			version, ErrNewer)
 	case err != nil:
 		return corrupt(name, err)
-	case file.Version != version:
+	case file.Version < 1:
 		return corrupt(name, "no valid version")
 	case json.Compact(&compact, file.Content) != nil || crc32.Checksum(compact.Bytes(), castagnoli) != file.CRC32C:
 		return corrupt(name, "wrong checksum")
@@ -75,6 +76,37 @@ type manifest struct {
 type manifestTopic struct {
 	ID string `json:"id"`
 	Topic
+}
+
+// segmentList is stored in a binary form, because it makes up most of a manifest. Version 1 has an array of objects.
+type segmentList []Segment
+
+func (l segmentList) MarshalJSON() ([]byte, error) {
+	var data []byte
+	previous := int64(0)
+	for _, s := range l {
+		data = binary.AppendUvarint(binary.AppendUvarint(data, uint64(s.Base-previous)), uint64(s.Bytes))
+		data, previous = binary.BigEndian.AppendUint32(data, s.CRC), s.Base
+	}
+	return json.Marshal(data)
+}
+
+func (l *segmentList) UnmarshalJSON(text []byte) error {
+	if text[0] == '[' {
+		return json.Unmarshal(text, (*[]Segment)(l))
+	}
+	var data []byte
+	err := json.Unmarshal(text, &data)
+	for base := int64(0); len(data) > 0; {
+		delta, n := binary.Uvarint(data)
+		size, m := binary.Uvarint(data[max(n, 0):])
+		if n <= 0 || m <= 0 || len(data) < n+m+crc32.Size {
+			return errors.New("invalid list of segments")
+		}
+		base += int64(delta)
+		*l, data = append(*l, Segment{base, int64(size), binary.BigEndian.Uint32(data[n+m:])}), data[n+m+crc32.Size:]
+	}
+	return err
 }
 
 func (d Dir) write(p *Point) error {
@@ -128,7 +160,7 @@ func (p *Point) check() error {
 			return fmt.Errorf("topic %s has an invalid number of partitions or replicas", t.Name)
 		}
 		for i, part := range t.Partitions {
-			if part == nil || !part.valid() {
+			if part == nil || !part.valid() || part.Files.Since < 0 || part.Files.Since > p.Number {
 				return fmt.Errorf("%s-%d has invalid offsets or segments", t.Name, i)
 			}
 		}

@@ -7,7 +7,6 @@ import (
 
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/storage/batchlog"
-	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )
 
@@ -71,29 +70,21 @@ func (a abortedRanges) contain(h record.Header) bool {
 }
 
 func (l Log) findAborted() (abortedRanges, error) {
-	aborted, open := abortedRanges{}, map[int64]int64{}
+	aborted, txns := abortedRanges{}, newTransactions()
 	err := l.Read(func(batches []byte) error {
 		for b, err := range batchlog.Split(batches) {
 			if err != nil {
 				return err
 			}
-			h := b.Header
-			switch first, isOpen := open[h.ProducerID]; {
-			case h.IsControl() && isOpen:
-				if aborts, _ := segment.IsAbort(h, func() ([]byte, error) { return b.Bytes, nil }); aborts {
-					aborted[h.ProducerID] = append(aborted[h.ProducerID], offsetRange{first, h.BaseOffset})
-				}
-				delete(open, h.ProducerID)
-			case h.IsTransactional() && !h.IsControl() && !isOpen:
-				open[h.ProducerID] = h.BaseOffset
-			}
+			txns.addBatch(b.Header, b.Bytes)
 		}
 		return nil
 	})
-	for producer, first := range open {
-		if !slices.Contains(l.Commit, producer) {
-			aborted[producer] = append(aborted[producer], offsetRange{first, l.End})
-		}
+	for _, t := range txns.stillOpen() {
+		txns.add(txn{Producer: t.Producer, Marker: l.End, Aborted: !slices.Contains(l.Commit, t.Producer)})
+	}
+	for _, t := range txns.aborted() {
+		aborted[t.ProducerID] = append(aborted[t.ProducerID], offsetRange{t.FirstOffset, t.LastOffset})
 	}
 	return aborted, err
 }

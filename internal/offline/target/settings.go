@@ -56,8 +56,8 @@ func (s *Settings) Topic(t Target) (commitlog.Config, map[string]string) {
 	if t.OnlyInBucket() {
 		return s.TopicWith(t.Remote.Configs)
 	}
-	if t.LogDir == "" || t.IsMetadata() {
-		return s.TopicWith(nil)
+	if t.LogDir == "" || t.IsMetadata() || t.Configs != nil {
+		return s.TopicWith(t.Configs)
 	}
 	m := s.Metadata(t.LogDir)
 	cfg, own := s.resolve(m.node, m.Image.Config(metadata.TopicConfigs(t.Topic)).Map())

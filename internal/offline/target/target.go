@@ -28,6 +28,8 @@ type Target struct {
 	Remote *Remote `json:"-"`
 	// Source is set for a partition of a running cluster. It has no files, and Dir only identifies it.
 	Source scan.Source `json:"-"`
+	// Configs holds the topic configs of a partition in a backup.
+	Configs map[string]string `json:"-"`
 
 	whole   bool  // the user named the whole log directory
 	named   bool  // the user named the directory or its files

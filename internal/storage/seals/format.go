@@ -166,6 +166,15 @@ func (c *content) encode(segments []*segment.Segment) (data []byte, entries int)
 	return data, entries
 }
 
+// Encode returns a [File] with the seal and the metadata of each segment.
+func Encode(seals []segment.Seal, metadata []segment.Metadata) []byte {
+	data := []byte(magic)
+	for i, seal := range seals {
+		data = appendFrame(appendFrame(data, seal.AppendTo(nil)), encodeMetadata(seal.BaseOffset, metadata[i]))
+	}
+	return data
+}
+
 func appendFrame(dst, body []byte) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(body)))
 	dst = binary.BigEndian.AppendUint32(dst, crc32.Checksum(body, crcTable))

@@ -52,6 +52,12 @@ type FileSum struct {
 // a seal.
 const sumPart = 32 << 10
 
+// summedParts returns where the first part that a [FileSum] covers ends, and where the second begins.
+func summedParts(size int64) (head, tail int64) {
+	head = min(size, sumPart)
+	return head, max(head, size-sumPart)
+}
+
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Seal computes the seal of the segment, for the caller to store. It returns false if the segment is active, replaced
@@ -197,8 +203,7 @@ func (s *Segment) fileSum(name string, verify func([]byte) error) (FileSum, erro
 		return FileSum{}, err
 	}
 	sum := FileSum{SizeBytes: info.Size()}
-	head := min(info.Size(), sumPart)
-	tail := max(head, info.Size()-sumPart)
+	head, tail := summedParts(info.Size())
 	buf := make([]byte, head+info.Size()-tail)
 	if err := readFull(f, buf[:head], 0); err != nil {
 		return sum, err

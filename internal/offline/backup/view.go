@@ -1,0 +1,161 @@
+package backup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
+	"tidemark/vfs"
+)
+
+// View is a file system in which a backup looks like a broker's log directory, with all indexes. Other paths are those
+// of the underlying file system.
+type View struct {
+	vfs.FS
+	Root       string // the absolute path of the backup
+	Point      *Point // the selected point, or else the last readable one, which may be empty
+	Partitions []*ViewPartition
+
+	workDir string
+	byName  map[string]*ViewPartition
+	files   viewFiles // in the root
+}
+
+// ViewPartition is a partition directory of a [View].
+type ViewPartition struct {
+	// Name has the topic id after the topic's name if a later topic has the same name.
+	Name       kafka.TopicPartition
+	SourceName kafka.TopicPartition
+	Dir        string // of the copy
+	// InPoint means that the view's point uses the copy.
+	InPoint bool
+	// HasOthers means that the view omits other copies of the partition.
+	HasOthers bool
+
+	log   Log                       // has no topic and partition unless InPoint
+	files func() (viewFiles, error) // nil if the copy is shown as it is
+}
+
+// View shows the partitions as a restore of a point would create them. For point 0, it shows all records in the latest
+// copy of each partition, including those of deleted topics.
+func (d Dir) View(point int) (*View, error) {
+	at, err := d.locator()
+	if err != nil {
+		return nil, err
+	}
+	v := &View{FS: d.FS, byName: map[string]*ViewPartition{}, files: viewFiles{}}
+	v.workDir, _ = filepath.Abs(".") // absolute paths work without it
+	v.Root = v.absolute(d.Path)
+	if v.Point, err = d.pointToView(point); err != nil {
+		return nil, err
+	}
+	starts := checkpoint.Offsets{}
+	for _, l := range at.logs(v.Point) {
+		v.byName[l.Name.String()] = &ViewPartition{Name: l.Name, SourceName: l.Name, Dir: l.Dir, InPoint: true, log: l}
+		starts[l.Name] = l.Start
+	}
+	v.files.add(layout.LockFile, nil) // identifies a log directory
+	if point == 0 {
+		v.addOtherCopies(at)
+	} else {
+		err = v.files.write(checkpoint.LogStartOffsetFile, func(fsys vfs.FS, name string) error {
+			return checkpoint.WriteOffsets(fsys, name, starts)
+		})
+	}
+	for _, name := range slices.Sorted(maps.Keys(v.byName)) {
+		p := v.byName[name]
+		p.files = sync.OnceValues(func() (viewFiles, error) {
+			if point == 0 {
+				return p.log.copyFiles()
+			}
+			return p.log.pointFiles(v.Point.TimeMs)
+		})
+		v.Partitions, v.files[name] = append(v.Partitions, p), &viewFile{name: name, isDir: true}
+	}
+	return v, err
+}
+
+func (d Dir) pointToView(point int) (*Point, error) {
+	numbers, err := d.Points()
+	switch {
+	case err != nil:
+		return nil, err
+	case slices.Contains(numbers, point):
+		return d.Read(point)
+	case point != 0:
+		return nil, fmt.Errorf("%s has no restore point %d; tidemark backup list shows its points", d.Path, point)
+	}
+	for _, n := range slices.Backward(numbers) {
+		if p, err := d.Read(n); err == nil || errors.Is(err, ErrNewer) {
+			return p, err
+		}
+	}
+	return &Point{}, nil
+}
+
+// addOtherCopies adds the partitions that the point lacks.
+func (v *View) addOtherCopies(at *locator) {
+	ids := map[string]kafka.UUID{}
+	for _, t := range v.Point.Topics {
+		ids[t.Name] = t.ID
+	}
+	for _, c := range slices.Backward(at.stored) {
+		// The internal topics have many copies, and are never created again.
+		if p := v.byName[c.name.String()]; p != nil && (p.Dir == c.dir || kafka.IsInternalTopic(c.name.Topic)) {
+			continue
+		}
+		id, err := checkpoint.ReadPartitionMetadata(at.FS, filepath.Join(c.dir, layout.PartitionMetadataFile))
+		if err != nil && !at.hasLog(c.dir) {
+			continue
+		}
+		name := c.name
+		if ids[name.Topic] = cmp.Or(ids[name.Topic], id); err == nil && id != ids[name.Topic] {
+			name.Topic = fmt.Sprintf("%.226s-%v", name.Topic, id) // at most the 249 characters of a topic name
+		}
+		if p := v.byName[name.String()]; p != nil {
+			p.HasOthers = true
+			continue
+		}
+		v.byName[name.String()] = &ViewPartition{Name: name, SourceName: c.name, Dir: c.dir,
+			log: Log{Name: c.name, Dir: c.dir, backup: at.Dir}}
+	}
+}
+
+// Partition returns the partition that the view shows in a directory, or nil.
+func (v *View) Partition(dir string) *ViewPartition {
+	if dir = v.absolute(dir); filepath.Dir(dir) != v.Root {
+		return nil
+	}
+	return v.byName[filepath.Base(dir)]
+}
+
+// Configs returns the configs of the topic, or nil if they are unknown.
+func (p *ViewPartition) Configs() map[string]string {
+	if !p.InPoint {
+		return nil
+	}
+	configs := maps.Clone(p.log.Topic.Configs)
+	delete(configs, "remote.storage.enable") // the copy includes the remote records
+	return configs
+}
+
+// CheckSizes returns an error if a segment that the view's point needs is missing or truncated.
+func (p *ViewPartition) CheckSizes() (err error) {
+	for i := 0; p.InPoint && err == nil && i < len(p.log.Files.Segments); i++ {
+		_, err = p.log.segment(p.log.Files.Segments[i])
+	}
+	return err
+}
+
+// IsIndexed reports whether the partition has all files that a clean shutdown would leave.
+func (p *ViewPartition) IsIndexed() (bool, error) {
+	files, err := p.files()
+	return files != nil, err
+}
