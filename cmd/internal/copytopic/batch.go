@@ -14,6 +14,15 @@ import (
 // Upper bounds for the bytes that frame a record and a header.
 const recordOverhead, headerOverhead = 36, 10
 
+// MaxSize returns an upper bound for the bytes of a record in an uncompressed batch.
+func MaxSize(r *record.Record) int {
+	size := recordOverhead + len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		size += headerOverhead + len(h.Key) + len(h.Value)
+	}
+	return size
+}
+
 // sourceRecord is a fetched record that has not been written yet.
 type sourceRecord struct {
 	record.Record
@@ -23,11 +32,10 @@ type sourceRecord struct {
 }
 
 func newSourceRecord(r *record.Record, b fetchedBatch) sourceRecord {
-	s := sourceRecord{codec: b.Codec(), size: recordOverhead + len(r.Key) + len(r.Value), Record: record.Record{
+	s := sourceRecord{codec: b.Codec(), size: MaxSize(r), Record: record.Record{
 		Offset: r.Offset, Timestamp: r.Timestamp, Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}}
 	for _, h := range r.Headers {
 		s.Headers = append(s.Headers, record.RecordHeader{Key: bytes.Clone(h.Key), Value: bytes.Clone(h.Value)})
-		s.size += headerOverhead + len(h.Key) + len(h.Value)
 	}
 	if b.Magic == 2 && s.codec != record.None && b.LastOffsetDelta() == 0 && b.TimestampType() == record.CreateTime {
 		s.batch = bytes.Clone(b.data)

@@ -3,6 +3,7 @@ package copytopic
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -23,6 +24,11 @@ type checkpoint struct {
 	Pending     *pendingBatch `json:"pending,omitempty"`
 	// TargetOffset is the expected offset of the next batch in the target topic, unless other clients write too.
 	TargetOffset int64 `json:"targetOffset"`
+	// The target partition began at TargetStart, and has the first Leading records there, before any of another client.
+	TargetStart int64 `json:"targetStart,omitempty"`
+	Leading     int64 `json:"leading,omitempty"`
+	// State is set in partition 0 by [Import.SaveState].
+	State json.RawMessage `json:"state,omitempty"`
 }
 
 // pendingBatch is a batch without an acknowledgement. It starts at checkpoint.Next.
@@ -34,6 +40,9 @@ type pendingBatch struct {
 // acknowledge records that the pending batch was written to the target topic at the given offset.
 func (c *checkpoint) acknowledge(offset int64) {
 	records := c.Pending.Records
+	if offset == c.TargetStart+c.Records {
+		c.Leading += int64(records)
+	}
 	c.Next, c.Records, c.TargetOffset = c.Pending.End, c.Records+int64(records), offset+int64(records)
 	c.Pending = nil
 	if c.Producer.idempotent() {
@@ -48,6 +57,14 @@ type checkpointStore interface {
 	clear(ctx context.Context) error
 }
 
+// newCheckpointStore uses the file if it has a name, and otherwise a group with the prefix.
+func newCheckpointStore(target *topic, file, prefix, id string) checkpointStore {
+	if file != "" {
+		return &fileStore{name: file, CopyID: id}
+	}
+	return &groupStore{target: target, group: prefix + id}
+}
+
 // copyID identifies a copy by its two topics, independently of broker addresses.
 func copyID(source, target *topic) string {
 	origin := source.id.String() // the cluster id of a read-only broker can depend on its path
@@ -55,6 +72,10 @@ func copyID(source, target *topic) string {
 	if source.id == (kadm.TopicID{}) || source.id == kadm.TopicID(ids.Derived("topic "+source.name)) {
 		origin = source.cluster + "/" + source.name
 	}
+	return idFor(origin, target)
+}
+
+func idFor(origin string, target *topic) string {
 	sum := sha256.Sum256([]byte(origin + target.id.String()))
 	return fmt.Sprintf("%s-%x", target.name, sum[:6])
 }

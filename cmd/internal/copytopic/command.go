@@ -1,5 +1,6 @@
 // Package copytopic implements "tidemark copy-topic", which writes the records of a topic to another cluster. Kafka's
-// console tools cannot do that without losing timestamps, partitions and binary values.
+// console tools cannot do that without losing timestamps, partitions and binary values. [Import] writes the records
+// of any other source in the same way.
 package copytopic
 
 import (
@@ -7,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -65,6 +67,15 @@ type options struct {
 	appends, json                  bool
 	startOffsets                   map[string]int64 // by partition
 	timeout                        time.Duration
+}
+
+// copier is one run of the command.
+type copier struct {
+	options
+	writer
+	source       *topic
+	logs         []clusterSource // by partition
+	lastProgress time.Time
 }
 
 // Command returns "tidemark copy-topic".
@@ -144,16 +155,17 @@ func (o options) run(ctx context.Context, env *cli.Env) error {
 		return err
 	}
 	defer reader.Close()
-	writer, err := connect(env, cli.Producer, to)
+	client, err := connect(env, cli.Producer, to)
 	if err != nil {
 		return err
 	}
-	defer writer.Close()
+	defer client.Close()
 	o.targetConnection().Announce(env, to["bootstrap.servers"])
 	o.from, o.to = from["bootstrap.servers"], to["bootstrap.servers"]
-	c := &copier{options: o, env: env, lastProgress: env.Now(),
-		source: &topic{client: reader, name: o.topic, timeout: o.timeout, env: env, settings: from},
-		target: &topic{client: writer, name: o.as, timeout: o.timeout, env: env, settings: to}}
+	c := &copier{options: o, lastProgress: env.Now(),
+		source: &topic{client: reader, name: o.topic, timeout: o.timeout, env: env, settings: from}}
+	c.writer = writer{env: env, afterBatch: c.reportProgress,
+		target: &topic{client: client, name: o.as, timeout: o.timeout, env: env, settings: to}}
 	ctx, exitStatus := cli.Interruptible(ctx)
 	complete := c.copyTopic(ctx)
 	if status := exitStatus(1); !complete {
@@ -175,15 +187,20 @@ func (c *copier) copyTopic(ctx context.Context) (complete bool) {
 	}
 	defer reader.Close()
 	for _, p := range c.partitions {
-		p.log = c.source.open(reader, p.id, p.remaining())
+		c.logs = append(c.logs, c.source.open(reader, p.id, p.remaining()))
+		p.log = c.logs[p.id]
 	}
 	if from, to := len(c.source.offsets), len(c.target.offsets); from < to {
 		c.env.Advise("the source has only %d of the %d partitions of topic %s, so the others get no records", from, to, c.as)
 	}
 	var failed *partition
 	for _, p := range c.partitions {
+		end := int64(math.MaxInt64)
+		if c.source.cluster == c.target.cluster && c.topic == c.as {
+			end = p.end // the later records are the copies
+		}
 		if err == nil {
-			failed, err = p, c.copyPartition(ctx, p)
+			failed, err = p, c.copyPartition(ctx, p, end)
 		}
 		c.report(p)
 	}

@@ -6,79 +6,76 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/clusterlog"
+	"tidemark/internal/offline/scan"
 	"tidemark/record"
 )
 
-// copier is one run of the command. It sends one batch at a time, so nothing is written after a record that failed.
-type copier struct {
-	options
-	env            *cli.Env
-	source, target *topic
-	checkpoints    checkpointStore // nil if checkpoints are disabled
-	checkpointed   bool            // the store is not empty
-	partitions     []*partition
-	batchBytes     int // limit for the uncompressed records of a batch
-	lastProgress   time.Time
-	noIdempotence  bool // the target has refused a producer id
+// writer copies partitions to a topic. It sends one batch at a time, so nothing is written after a record that failed.
+type writer struct {
+	env           *cli.Env
+	target        *topic
+	checkpoints   checkpointStore // nil if checkpoints are disabled
+	checkpointed  bool            // the store is not empty
+	partitions    []*partition
+	batchBytes    int  // limit for the uncompressed records of a batch
+	noIdempotence bool // the target has refused a producer id
+	// afterBatch is called for each acknowledged batch. Its error stops the copy.
+	afterBatch func(*partition) error
 }
 
 // partition is the state of the copy of one partition.
 type partition struct {
 	checkpoint
 	id      int32
-	log     *clusterlog.Partition // in the source
-	end     int64                 // end offset in the source, exclusive
-	skipped offsetRange           // offsets skipped by --start-offsets
+	log     scan.Source
+	end     int64       // end offset in the source, exclusive
+	skipped offsetRange // offsets skipped by --start-offsets
 
 	unconfirmed bool // the remaining offsets may be an offset gap
 }
 
 func (p *partition) remaining() offsetRange { return offsetRange{p.Next, p.end} }
 
-func (c *copier) copyPartition(ctx context.Context, p *partition) error {
+// copyPartition copies the remaining records, but none from the source offset end on.
+func (w *writer) copyPartition(ctx context.Context, p *partition, end int64) error {
 	if p.Records > 0 && !p.remaining().empty() {
-		c.env.Advise("%s-%d: resuming at source offset %d", c.as, p.id, p.Next)
+		w.env.Advise("%s-%d: resuming at source offset %d", w.target.name, p.id, p.Next)
 	}
 	// The pending batch may still be on its way into the log. The broker detects the duplicate if it is sent unchanged.
 	if p.Pending != nil {
-		if err := c.copyUpTo(ctx, p, p.Pending.End, math.MaxInt); err != nil {
+		if err := w.copyUpTo(ctx, p, p.Pending.End, math.MaxInt); err != nil {
 			return err
 		}
 	}
 	if p.Pending != nil { // compaction has removed its records from the source
 		p.Producer, p.Pending = nil, nil
 	}
-	end := int64(math.MaxInt64)
-	if c.source.cluster == c.target.cluster && c.topic == c.as {
-		end = p.end // the later records are the copies
-	}
-	err := c.copyUpTo(ctx, p, end, c.batchBytes)
+	err := w.copyUpTo(ctx, p, end, w.batchBytes)
 	failed, ok := errors.AsType[*fetchError](err)
-	if ok && failed.topic == c.source && errors.Is(failed, clusterlog.ErrPossibleGap) {
+	if ok && failed.topic != w.target && errors.Is(failed, clusterlog.ErrPossibleGap) {
 		p.Next, p.unconfirmed, err = max(p.Next, failed.offset), true, nil
 	}
 	if err != nil || p.Records == 0 {
 		return err
 	}
-	return c.saveCheckpoint(ctx, p.id, p.checkpoint)
+	return w.saveCheckpoint(ctx, p.id, p.checkpoint)
 }
 
 // copyUpTo copies the records in [p.Next, min(end, p.end)). Compaction during the copy can raise p.end.
-func (c *copier) copyUpTo(ctx context.Context, p *partition, end int64, batchBytes int) error {
+func (w *writer) copyUpTo(ctx context.Context, p *partition, end int64, batchBytes int) error {
 	var buffered []sourceRecord
 	var size int
 	flush := func() error {
 		records := buffered
 		buffered, size = buffered[:0], 0
-		return c.write(ctx, p, records)
+		return w.write(ctx, p, records)
 	}
-	err := c.eachRecord(p, offsetRange{p.Next, end}, func(r sourceRecord) error {
+	err := w.eachRecord(p, offsetRange{p.Next, end}, func(r sourceRecord) error {
 		if size+r.size > batchBytes {
 			if err := flush(); err != nil {
 				return err
@@ -97,12 +94,12 @@ func (c *copier) copyUpTo(ctx context.Context, p *partition, end int64, batchByt
 	return err
 }
 
-func (c *copier) eachRecord(p *partition, r offsetRange, visit func(sourceRecord) error) error {
+func (w *writer) eachRecord(p *partition, r offsetRange, visit func(sourceRecord) error) error {
 	var it record.Iterator
 	defer it.Close()
 	q := queryFor(r)
 	q.To, q.Committed = min(r.end, p.end), !p.Uncommitted
-	return c.source.eachBatch(p.log, q, func(b fetchedBatch) error {
+	return eachBatch(p.log, q, func(b fetchedBatch) error {
 		if b.IsControl() {
 			return nil
 		}
@@ -122,37 +119,36 @@ func (c *copier) eachRecord(p *partition, r offsetRange, visit func(sourceRecord
 }
 
 // write sends records as one batch. If the broker rejects them, it splits the batch until it isolates the bad record.
-func (c *copier) write(ctx context.Context, p *partition, records []sourceRecord) error {
+func (w *writer) write(ctx context.Context, p *partition, records []sourceRecord) error {
 	if len(records) == 0 {
 		return nil
 	}
-	err := c.writeBatch(ctx, p, records)
+	err := w.writeBatch(ctx, p, records)
 	if errors.Is(err, kerr.UnknownProducerID) && p.Pending == nil { // Kafka before 2.5 rejects expired producers
 		p.Producer = nil
-		err = c.writeBatch(ctx, p, records)
+		err = w.writeBatch(ctx, p, records)
 	}
 	switch half := len(records) / 2; {
 	case err == nil:
-		c.reportProgress(p)
-		return nil
+		return w.afterBatch(p)
 	case half == 0 || !rejectsRecords(err):
 		return fmt.Errorf("write the record from offset %d: %w", records[0].Offset, err)
 	default:
-		if err := c.write(ctx, p, records[:half]); err != nil {
+		if err := w.write(ctx, p, records[:half]); err != nil {
 			return err
 		}
-		return c.write(ctx, p, records[half:])
+		return w.write(ctx, p, records[half:])
 	}
 }
 
 // writeBatch leaves p.Pending set if the outcome is unknown.
-func (c *copier) writeBatch(ctx context.Context, p *partition, records []sourceRecord) (err error) {
+func (w *writer) writeBatch(ctx context.Context, p *partition, records []sourceRecord) (err error) {
 	if p.Producer == nil || !p.Producer.idempotent() && p.Pending == nil { // a resumed copy asks for an id again
-		if p.Producer, err = c.newProducer(ctx); err != nil {
+		if p.Producer, err = w.newProducer(ctx); err != nil {
 			return err
 		}
 	}
-	batch, err := encode(records, *p.Producer, c.batchBytes)
+	batch, err := encode(records, *p.Producer, w.batchBytes)
 	if err != nil {
 		return err
 	}
@@ -162,10 +158,10 @@ func (c *copier) writeBatch(ctx context.Context, p *partition, records []sourceR
 	p.Next = records[0].Offset
 	intent := p.checkpoint
 	intent.Pending = &pendingBatch{End: records[len(records)-1].Offset + 1, Records: int32(len(records))}
-	if err := c.saveCheckpoint(ctx, p.id, intent); err != nil {
+	if err := w.saveCheckpoint(ctx, p.id, intent); err != nil {
 		return err
 	}
-	offset, inDoubt, err := c.target.produce(ctx, p.id, batch, func() (int64, error) { return c.findSent(ctx, p) })
+	offset, inDoubt, err := w.target.produce(ctx, p.id, batch, func() (int64, error) { return w.findSent(ctx, p) })
 	switch {
 	case err == nil:
 		p.Pending = intent.Pending
@@ -179,30 +175,30 @@ func (c *copier) writeBatch(ctx context.Context, p *partition, records []sourceR
 }
 
 // newProducer returns an idempotent producer if the target allows that.
-func (c *copier) newProducer(ctx context.Context) (*producer, error) {
-	if !c.noIdempotence {
-		p, err := c.target.newProducer(ctx)
+func (w *writer) newProducer(ctx context.Context) (*producer, error) {
+	if !w.noIdempotence {
+		p, err := w.target.newProducer(ctx)
 		if !lacksIdempotence(err) {
 			return p, err
 		}
-		c.noIdempotence = true
-		c.env.Advise("warning: the target does not allow idempotent producers, so a retry may duplicate records: %v", err)
+		w.noIdempotence = true
+		w.env.Advise("warning: the target does not allow idempotent producers, so a retry may duplicate records: %v", err)
 	}
 	return &producer{ID: -1, Epoch: -1, Sequence: -1}, nil
 }
 
 // findSent searches the target for the batch that was sent last. A user without Read on the target has to rely on the
 // broker to detect a duplicate.
-func (c *copier) findSent(ctx context.Context, p *partition) (int64, error) {
-	written, err := c.target.currentOffsets(ctx, p.id)
+func (w *writer) findSent(ctx context.Context, p *partition) (int64, error) {
+	written, err := w.target.currentOffsets(ctx, p.id)
 	if err != nil {
 		return notFound, err
 	}
 	written.start = max(written.start, p.TargetOffset)
-	offset, _, err := c.target.findBatch(ctx, p.id, written, *p.Producer)
+	offset, _, err := w.target.findBatch(ctx, p.id, written, *p.Producer)
 	if denied(err) {
-		c.env.Advise("warning: %s-%d: resending the batch from source offset %d may duplicate it if the broker has "+
-			"restarted; checking that needs Read on the topic", c.as, p.id, p.Next)
+		w.env.Advise("warning: %s-%d: resending the batch from source offset %d may duplicate it if the broker has "+
+			"restarted; checking that needs Read on the topic", w.target.name, p.id, p.Next)
 		return offset, nil
 	}
 	return offset, err
@@ -210,15 +206,48 @@ func (c *copier) findSent(ctx context.Context, p *partition) (int64, error) {
 
 // saveCheckpoint saves a partition's progress. If permission is denied, the copy continues without checkpoints, unless
 // one is already stored and would become outdated.
-func (c *copier) saveCheckpoint(ctx context.Context, partition int32, state checkpoint) error {
-	if c.checkpoints == nil {
+func (w *writer) saveCheckpoint(ctx context.Context, partition int32, state checkpoint) error {
+	if w.checkpoints == nil {
 		return nil
 	}
-	err := c.checkpoints.save(ctx, partition, state)
-	c.checkpointed = c.checkpointed || err == nil
-	if denied(err) && !c.checkpointed {
-		c.disableCheckpoints(err)
+	err := w.checkpoints.save(ctx, partition, state)
+	w.checkpointed = w.checkpointed || err == nil
+	if denied(err) && !w.checkpointed {
+		w.disableCheckpoints(err)
 		return nil
 	}
 	return err
+}
+
+func (w *writer) disableCheckpoints(cause error) {
+	w.checkpoints = nil
+	w.env.Advise("warning: this copy cannot resume automatically without --checkpoint-file: %v", cause)
+}
+
+// resumePartition searches the target for the pending batch, because a broker soon forgets a producer whose
+// timestamps are old. It reports whether other clients have written since the checkpoint.
+func (w *writer) resumePartition(ctx context.Context, p *partition, last checkpoint) (others bool, err error) {
+	existing := w.target.offsets[p.id]
+	switch {
+	case last.Pending != nil && last.Producer == nil:
+		return false, errors.New("its checkpoint is corrupt")
+	case last.Uncommitted != p.Uncommitted:
+		return false, fmt.Errorf("it was started with another isolation level: pass --isolation %s",
+			map[bool]string{false: committed, true: uncommitted}[last.Uncommitted])
+	case existing.end < last.TargetOffset:
+		return false, fmt.Errorf("the target has lost its %v: pass --as to copy to another topic",
+			offsetRange{existing.end, last.TargetOffset})
+	case p.end < last.Next || last.Pending != nil && p.end < last.Pending.End:
+		return false, fmt.Errorf("the source now ends at offset %d, before records that were read from it: use the "+
+			"same source, or pass --as to copy to another topic", p.end)
+	}
+	p.checkpoint, existing.start = last, max(existing.start, last.TargetOffset)
+	if p.Pending == nil {
+		return !existing.empty(), nil
+	}
+	offset, others, err := w.target.findBatch(ctx, p.id, existing, *p.Producer)
+	if offset != notFound {
+		p.acknowledge(offset)
+	}
+	return others, err
 }

@@ -70,7 +70,7 @@ func (c *copier) resume(ctx context.Context) error {
 		others := !existing.empty()
 		if i < len(c.partitions) {
 			p := c.partitions[i]
-			p.TargetOffset = existing.end
+			p.TargetStart, p.TargetOffset = existing.start, existing.end
 			if last, ok := saved[p.id]; ok {
 				if others, err = c.resumePartition(ctx, p, last); err != nil {
 					return fmt.Errorf("resume the copy to %s-%d: %w", c.as, p.id, err)
@@ -91,11 +91,7 @@ func (c *copier) resume(ctx context.Context) error {
 }
 
 func (c *copier) loadCheckpoints(ctx context.Context) (map[int32]checkpoint, error) {
-	if id := copyID(c.source, c.target); c.checkpointFile == "" {
-		c.checkpoints = &groupStore{target: c.target, group: groupPrefix + id}
-	} else {
-		c.checkpoints = &fileStore{name: c.checkpointFile, CopyID: id}
-	}
+	c.checkpoints = newCheckpointStore(c.target, c.checkpointFile, groupPrefix, copyID(c.source, c.target))
 	hasRecords := slices.ContainsFunc(c.target.offsets, func(r offsetRange) bool { return !r.empty() })
 	saved, err := c.checkpoints.load(ctx)
 	switch {
@@ -115,39 +111,6 @@ func (c *copier) loadCheckpoints(ctx context.Context) (map[int32]checkpoint, err
 	}
 	c.checkpointed = len(saved) > 0
 	return saved, nil
-}
-
-func (c *copier) disableCheckpoints(cause error) {
-	c.checkpoints = nil
-	c.env.Advise("warning: this copy cannot resume automatically without --checkpoint-file: %v", cause)
-}
-
-// resumePartition searches the target for the pending batch, because a broker soon forgets a producer whose
-// timestamps are old. It reports whether other clients have written since the checkpoint.
-func (c *copier) resumePartition(ctx context.Context, p *partition, last checkpoint) (others bool, err error) {
-	existing := c.target.offsets[p.id]
-	switch {
-	case last.Pending != nil && last.Producer == nil:
-		return false, errors.New("its checkpoint is corrupt")
-	case last.Uncommitted != p.Uncommitted:
-		return false, fmt.Errorf("it was started with another isolation level: pass --isolation %s",
-			map[bool]string{false: committed, true: uncommitted}[last.Uncommitted])
-	case existing.end < last.TargetOffset:
-		return false, fmt.Errorf("the target has lost its %v: pass --as to copy to another topic",
-			offsetRange{existing.end, last.TargetOffset})
-	case p.end < last.Next || last.Pending != nil && p.end < last.Pending.End:
-		return false, fmt.Errorf("the source now ends at offset %d, before records that were read from it: use the "+
-			"same source, or pass --as to copy to another topic", p.end)
-	}
-	p.checkpoint, existing.start = last, max(existing.start, last.TargetOffset)
-	if p.Pending == nil {
-		return !existing.empty(), nil
-	}
-	offset, others, err := c.target.findBatch(ctx, p.id, existing, *p.Producer)
-	if offset != notFound {
-		p.acknowledge(offset)
-	}
-	return others, err
 }
 
 func (c *copier) applyStartOffsets() error {

@@ -94,7 +94,7 @@ func (t *topic) findBatch(ctx context.Context, partition int32, r offsetRange, p
 		return offset, false, err
 	}
 	defer reader.Close()
-	err = t.eachBatch(t.open(reader, partition, r), queryFor(r), func(b fetchedBatch) error {
+	err = eachBatch(t.open(reader, partition, r), queryFor(r), func(b fetchedBatch) error {
 		if offset == notFound && p.sent(b) {
 			offset = b.BaseOffset
 		} else {

@@ -31,9 +31,9 @@ func (t *topic) connectReader(ctx context.Context) (*clusterlog.Cluster, error) 
 	return reader, nil
 }
 
-func (t *topic) open(reader *clusterlog.Cluster, partition int32, r offsetRange) *clusterlog.Partition {
-	return reader.OpenAt(kafka.TopicPartition{Topic: t.name, Partition: partition},
-		scan.Info{TopicID: kafka.UUID(t.id), Start: r.start, Stable: r.end, End: r.end})
+func (t *topic) open(reader *clusterlog.Cluster, partition int32, r offsetRange) clusterSource {
+	return clusterSource{reader.OpenAt(kafka.TopicPartition{Topic: t.name, Partition: partition},
+		scan.Info{TopicID: kafka.UUID(t.id), Start: r.start, Stable: r.end, End: r.end}), t}
 }
 
 func queryFor(r offsetRange) scan.Query {
@@ -42,11 +42,11 @@ func queryFor(r offsetRange) scan.Query {
 }
 
 // eachBatch calls visit for every batch of a query, and stops at the first offset that it cannot read.
-func (t *topic) eachBatch(log *clusterlog.Partition, q scan.Query, visit func(fetchedBatch) error) error {
+func eachBatch(log scan.Source, q scan.Query, visit func(fetchedBatch) error) error {
 	if q.From >= q.To {
 		return nil
 	}
-	err := log.ReadAll(q, func(batches []byte) (err error) {
+	return log.Read(q, func(batches []byte) (err error) {
 		for len(batches) > 0 && err == nil {
 			var b fetchedBatch
 			if b.Header, b.data, batches, err = record.NextEntry(batches); err == nil {
@@ -55,14 +55,25 @@ func (t *topic) eachBatch(log *clusterlog.Partition, q scan.Query, visit func(fe
 		}
 		return err
 	})
+}
+
+// clusterSource is a partition of a running cluster.
+type clusterSource struct {
+	*clusterlog.Partition
+	topic *topic
+}
+
+// Read returns a fetchError instead of omitting offsets.
+func (s clusterSource) Read(q scan.Query, emit func(batches []byte) error) error {
+	err := s.ReadAll(q, emit)
 	failed, ok := errors.AsType[*clusterlog.ReadError](err)
 	if !ok {
 		return err
 	}
 	if err = failed.Err; errors.Is(err, clusterlog.ErrTimeout) {
-		err = fmt.Errorf("no progress for %s (--timeout): %w", t.timeout, err)
+		err = fmt.Errorf("no progress for %s (--timeout): %w", s.topic.timeout, err)
 	}
-	return &fetchError{t, failed.Offset, err}
+	return &fetchError{s.topic, failed.Offset, err}
 }
 
 // fetchError ends a read of the source or the target, after all batches before the offset.

@@ -29,11 +29,12 @@ type result struct {
 	Unconfirmed    int64  `json:"unconfirmedOffsets,omitempty"` // from NextOffset on
 }
 
-func (c *copier) reportProgress(p *partition) {
+func (c *copier) reportProgress(p *partition) error {
 	if now := c.env.Now(); now.Sub(c.lastProgress) >= progressInterval {
 		c.lastProgress = now
 		c.env.Advise("%s-%d: at source offset %d of %d", c.as, p.id, p.Next, p.end)
 	}
+	return nil
 }
 
 // report prints the progress of a partition. Without --json, standard output lists only the finished partitions.
@@ -100,7 +101,7 @@ func (c *copier) acceptGaps(first *partition) bool {
 	switch err := c.checkSizesAreUnknown(); {
 	case err != nil:
 		c.env.Advise("the copy may be incomplete: %v", err)
-	case first.log.IsCompacted():
+	case c.logs[first.id].IsCompacted():
 		accepted = true
 		c.env.Advise("topic %s is compacted, so the unconfirmed offsets are probably an offset gap", c.topic)
 	default:
@@ -127,7 +128,7 @@ func (c *copier) checkSizesAreUnknown() error {
 		if !p.unconfirmed {
 			continue
 		}
-		if known, err := p.log.HasSize(); err != nil {
+		if known, err := c.logs[p.id].HasSize(); err != nil {
 			return fmt.Errorf("cannot get the size of %s-%d: %w", c.topic, p.id, err)
 		} else if known {
 			return fmt.Errorf("the size of %s-%d does not confirm a gap, so either records are missing, or its first "+

@@ -27,7 +27,7 @@ type topic struct {
 	cluster string
 	id      kadm.TopicID
 	leaders kadm.PartitionDetails
-	offsets []offsetRange // by partition, as of the start of the command
+	offsets []offsetRange // by partition, as of the last findOffsets
 }
 
 // offsetRange is the half-open range [start, end).
@@ -53,11 +53,16 @@ func (t *topic) describe(ctx context.Context) error {
 				p.Partition)
 		}
 	}
+	return t.findOffsets(ctx)
+}
+
+func (t *topic) findOffsets(ctx context.Context) error {
 	starts, err := t.listOffsets(ctx, t.admin().ListStartOffsets)
 	if err != nil {
 		return err
 	}
 	ends, err := t.listOffsets(ctx, t.admin().ListEndOffsets)
+	t.offsets = nil
 	for i, end := range ends {
 		t.offsets = append(t.offsets, offsetRange{starts[i], end})
 	}
@@ -108,21 +113,33 @@ func (t *topic) currentOffsets(ctx context.Context, partition int32) (offsetRang
 	return offsetRange{start.Offset, end.Offset}, cmp.Or(start.Err, end.Err)
 }
 
-// retry repeats a request until it succeeds, fails permanently or times out. The timeout does not cancel a request,
-// because the client may be waiting for its quota.
+// retry is like [Retry], and looks up the leaders again after a failure.
 func (t *topic) retry(ctx context.Context, request func() error) error {
-	deadline := time.Now().Add(t.timeout)
+	failed := false
+	return Retry(ctx, t.timeout, func() error {
+		if failed && errors.Is(t.findLeaders(ctx), clusterlog.ErrRecreated) {
+			return clusterlog.ErrRecreated
+		}
+		if failed = true; ctx.Err() != nil {
+			return ctx.Err()
+		}
+		return request()
+	})
+}
+
+// Retry repeats a request until it succeeds, fails permanently or times out. The timeout does not cancel a request,
+// because the client may be waiting for its quota.
+func Retry(ctx context.Context, timeout time.Duration, request func() error) error {
+	deadline := time.Now().Add(timeout)
 	for tries := 1; ctx.Err() == nil; tries++ {
 		err := request()
-		if err == nil || !retriable(err) {
+		if err == nil || !retriable(err) || errors.Is(err, clusterlog.ErrRecreated) {
 			return err
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("no progress for %s (--timeout): %w", t.timeout, err)
+			return fmt.Errorf("no progress for %s (--timeout): %w", timeout, err)
 		}
-		if await.Sleep(ctx, cli.Backoff(tries)) && errors.Is(t.findLeaders(ctx), clusterlog.ErrRecreated) {
-			return clusterlog.ErrRecreated
-		}
+		await.Sleep(ctx, cli.Backoff(tries))
 	}
 	return ctx.Err()
 }
