@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -92,33 +91,9 @@ func FromBackup(ctx context.Context, o Options, b BackupOptions) (*Summary, erro
 	})
 }
 
-// choosePoint skips an unreadable point only if an earlier one shows that it is too late.
-func (r *backupRestore) choosePoint() error {
-	numbers, err := r.From.Points()
-	if err != nil || len(numbers) == 0 {
-		return cmp.Or(err, fmt.Errorf("%s has no restore point", r.From.Path))
-	}
-	if r.Point != 0 && !slices.Contains(numbers, r.Point) {
-		return fmt.Errorf("%s has no restore point %d; tidemark backup list shows its points", r.From.Path, r.Point)
-	}
-	var unreadable, tooLate error
-	for _, n := range slices.Backward(numbers) {
-		if n > cmp.Or(r.Point, math.MaxInt) {
-			continue
-		}
-		switch r.point, err = r.From.Read(n); {
-		case err != nil:
-			unreadable = cmp.Or(unreadable, err)
-		case r.TimeMs != nil && r.point.TimeMs > *r.TimeMs:
-			unreadable, tooLate = nil, fmt.Errorf("the oldest restore point is from %s, which is later than --time",
-				human.FormatTime(r.point.TimeMs, r.Zone))
-		case unreadable != nil:
-			return fmt.Errorf("%w; to try an earlier restore point, pass --point %d", unreadable, n)
-		default:
-			return nil
-		}
-	}
-	return cmp.Or(unreadable, tooLate)
+func (r *backupRestore) choosePoint() (err error) {
+	r.point, err = r.From.Choose(r.Point, r.TimeMs, r.Zone)
+	return err
 }
 
 // checkDestination fails before the backup is read. That can take hours, so planWrites examines the directory again.

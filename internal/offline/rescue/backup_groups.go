@@ -5,10 +5,10 @@ import (
 	"maps"
 	"slices"
 
+	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/coordinators/share/sharestate"
 	"tidemark/internal/human"
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 )
@@ -21,16 +21,8 @@ func (t *backupTopic) end(partition int32) (offset int64, restored bool) {
 	return t.Partitions[partition].PlainEnd, true
 }
 
-func (r *backupRestore) eachStoredRecord(l *backupLog, visit func(record.Header, *record.Record)) error {
-	return r.eachBatch(l, func(h record.Header, batch []byte) error {
-		for stored, err := range batchlog.Records(batch, record.IterOptions{}) {
-			if err != nil {
-				return err
-			}
-			visit(h, stored)
-		}
-		return nil
-	})
+func (r *backupRestore) eachStoredRecord(l *backupLog, visit recordVisitor) error {
+	return r.eachBatch(l, visit.batch)
 }
 
 // correctCommits lowers the committed offsets that are past the end of their partition. It deletes those of topics that
@@ -42,14 +34,10 @@ func (r *backupRestore) correctCommits(offsets *backupTopic) error {
 	}
 	missing, expiring := map[string]bool{}, map[string]bool{}
 	for _, l := range offsets.logs {
-		latest, pending := latestCommits{}, map[int64][]offsetCommit{}
-		if err := r.eachStoredRecord(l, replayCommits(pending, latest.put)); err != nil {
+		latest, err := replayPoint(l.Log, func(stored.Key) bool { return true },
+			func(visit recordVisitor) error { return r.eachStoredRecord(l, visit) })
+		if err != nil {
 			return err
-		}
-		for _, producer := range l.Commit {
-			for _, c := range pending[producer] {
-				latest.put(c)
-			}
 		}
 		byPosition := func(a, b offsetCommit) int { return cmp.Compare(a.position, b.position) }
 		for _, c := range slices.SortedFunc(maps.Values(latest), byPosition) {

@@ -97,17 +97,13 @@ func (r *backupRestore) addStoredRecords() error {
 func (r *backupRestore) addTopics() error {
 	var tiered, reduced []string
 	for _, t := range r.topics {
-		kept := maps.Clone(t.Configs)
-		if target.IsTiered(kept) {
-			kept["cleanup.policy"] = cmp.Or(kept["cleanup.policy"], "delete") // a tiered topic never inherited compaction
+		kept, wasTiered := PortableConfigs(t.Configs)
+		if wasTiered {
 			tiered = append(tiered, t.Name)
 		}
 		if t.Replicas > len(r.Brokers) {
 			reduced = append(reduced, t.Name)
 		}
-		maps.DeleteFunc(kept, func(key, _ string) bool {
-			return IsTieringKey(key) || strings.HasSuffix(key, ".throttled.replicas")
-		})
 		t.configs = oldconfig.TranslateTopic(r.defaults, kept, r.noteFor("topic "+t.Name))
 		if !kafka.IsInternalTopic(t.Name) {
 			maps.Copy(t.configs, r.Configs)
@@ -123,6 +119,18 @@ func (r *backupRestore) addTopics() error {
 			"min.insync.replicas counts as %[2]d", shortList(reduced), len(r.Brokers))
 	}
 	return nil
+}
+
+// PortableConfigs returns a topic's configs without those that refer to its cluster's brokers or object storage.
+func PortableConfigs(configs map[string]string) (kept map[string]string, wasTiered bool) {
+	kept, wasTiered = map[string]string{}, target.IsTiered(configs)
+	if maps.Copy(kept, configs); wasTiered {
+		kept["cleanup.policy"] = cmp.Or(kept["cleanup.policy"], "delete") // a tiered topic never inherited compaction
+	}
+	maps.DeleteFunc(kept, func(key, _ string) bool {
+		return IsTieringKey(key) || strings.HasSuffix(key, ".throttled.replicas")
+	})
+	return kept, wasTiered
 }
 
 // IsTieringKey reports whether a topic config belongs to tiered storage. [FromBackup] removes these: topics keep their
