@@ -6,8 +6,8 @@ import (
 	"tidemark/cmd/internal/cli"
 )
 
-const backupHelp = `These commands back up a running Tidemark or Kafka cluster to the directory BACKUP, and create
-a new cluster from it. Each run of create copies the new records and adds a restore point.
+const backupHelp = `These commands back up a running Tidemark or Kafka cluster to the directory BACKUP, and restore
+a cluster or a topic. Each run of create copies the new records and adds a restore point.
 
 A restore point holds exactly the transactions that were committed at one instant, with every
 record at its original offset. It also holds committed offsets, configs, ACLs, quotas and

@@ -134,13 +134,7 @@ func (o *options) createBackup(b backuprun.Options) error {
 		return err
 	}
 	o.env.BriefWarnings = true
-	b.Progress = func(offsets int64) (func(int64), func()) {
-		bar := noProgress()
-		if offsets > 0 {
-			bar = o.startOffsetsProgress("copy", offsets)
-		}
-		return bar.add, bar.end
-	}
+	b.Progress = func(offsets int64) (func(int64), func()) { return o.offsetsProgress("copy", offsets) }
 	result, err := backuprun.Run(o.ctx, b)
 	summary := backupSummary{Type: "summary", FetchedBytes: result.FetchedBytes, Passes: result.Passes,
 		Expired: result.Expired}

@@ -21,8 +21,11 @@ const backupListHelp = `List prints the restore points of a backup, oldest first
 restore reads; the points share most of it. OMITTED names what the cluster had and the point
 lacks. List reads only the manifests, so use verify to check the records.
 
-With --json, it prints objects of type "point", and one of type "damage" for each manifest that
-cannot be read.
+A second table shows which points hold each topic that has been deleted or recreated, or the
+topics of --topic.
+
+With --json, it prints objects of type "point" and "topic", and one of type "damage" for each
+manifest that cannot be read.
 
 Exit status: 0 success, 1 a manifest is damaged, 2 the command failed.`
 
@@ -39,10 +42,14 @@ Exit status: 0 all points are intact, 1 something is damaged or there is no poin
 command failed.`
 
 func backupListCommand(o *options) *cobra.Command {
-	return &cobra.Command{
+	c := &cobra.Command{
 		Use: "list BACKUP", Short: "List the restore points of a backup", Long: backupListHelp,
 		Example: "  tidemark backup list /backup", Args: backupArgs, RunE: o.listBackup,
 	}
+	c.Flags().StringSliceVar(&o.topics, "topic", nil,
+		"show the points that hold the topics with these `NAMES`; * and ? match as in a shell")
+	o.completeBackupTopics(c)
+	return c
 }
 
 func backupVerifyCommand(o *options) *cobra.Command {
@@ -93,8 +100,14 @@ func (o *options) listBackup(_ *cobra.Command, args []string) (status error) {
 	if !o.json {
 		fmt.Fprintln(table, "POINT\tTIME\tTOPICS\tPARTITIONS\tSIZE\tOMITTED")
 	}
+	history, last := backup.History{}, 0
 	for _, n := range points {
-		switch p, err := d.Read(n); {
+		p, err := d.Read(n)
+		if err == nil {
+			history.Add(p)
+			last = n
+		}
+		switch {
 		case errors.Is(err, backup.ErrNewer):
 			return cmp.Or(table.Flush(), err)
 		case err != nil:
@@ -111,7 +124,7 @@ func (o *options) listBackup(_ *cobra.Command, args []string) (status error) {
 				human.FormatBytes(l.Bytes), cmp.Or(human.ListFirst(omitted, 2), "-"))
 		}
 	}
-	return cmp.Or(table.Flush(), status)
+	return cmp.Or(table.Flush(), o.listBackupTopics(history, last, zone), status)
 }
 
 func (o *options) verifyBackup(c *cobra.Command, args []string) error {

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/topicrestore"
 	"tidemark/internal/config"
 	"tidemark/internal/human"
 	"tidemark/internal/human/shell"
@@ -24,33 +25,43 @@ import (
 	"tidemark/record"
 )
 
-const backupRestoreHelp = `Restore creates a node of a new cluster from a restore point: the last one, unless you pass
---time or --point. Tidemark or Kafka can start on DIR, which must be new or empty. Without
---apply, it only verifies the records and prints what it would do. If the command is
-interrupted, run it again; brokers refuse to start on DIR until it has finished.
+const backupRestoreHelp = `Restore uses the last restore point, unless you pass --time or --point. Without --apply, it
+only verifies the records and prints what it would do. If it is interrupted, run it again.
 
-For a cluster, run it on every node, including dedicated controllers, with the same flags but
+With --bootstrap-server or --command-config, it restores one --topic into a running Tidemark or
+Kafka cluster, by default from the last point that has the topic. It creates the topic, and
+copies the committed records with their partitions and timestamps. The records get new offsets,
+so it translates the committed offsets of the topic's groups. Stop their consumers first.
+A retention limit that would delete records at once is turned off, unless you --set it.
+With --offsets-only, it only sets each --group back to its offsets in the restore point.
+
+With DIR, which must be new or empty, it creates a node of a new cluster. Tidemark or Kafka can
+start on DIR once the command has finished.
+
+For several nodes, run it on each, including dedicated controllers, with the same flags but
 the node's own --node-id. Pass --point, because a new backup changes which point is the last.
 Nodes whose contents differ get different cluster ids, and reject each other.
 
-Records keep their offsets, and transactions that were open at the point are aborted. Later
-offsets are used again, so restart all clients. Tiered topics are restored to the local disk.
-The command reports the records that retention would delete; use --set to keep them.
+In DIR, records keep their offsets, and transactions that were open at the point are aborted.
+Later offsets are used again, so restart all clients. Tiered topics are restored to the local
+disk. The command reports the records that retention would delete; use --set to keep them.
 
-With --json, it prints objects of type "configChange", "restoredNode", "action" and "warning",
-and a "summary".
+With --json, it prints objects of type "action" and "warning", and a "summary". A restore into
+a cluster adds "source", and one into DIR adds "configChange" and "restoredNode".
 
-Exit status: 0 done; 1 a dry run, the restore point omits something, or retention will delete
+Exit status: 0 done; 1 a dry run, something is not restored, or retention will delete
 restored records; 2 the command failed or refused to run.`
 
 const backupRestoreExample = `  tidemark backup restore /backup /var/lib/tidemark
   tidemark backup restore --apply --time "yesterday 14:29" /backup /var/lib/tidemark
   tidemark backup restore --apply --point 42 --node-id 2 --brokers 1,2,3 /backup /var/lib/tidemark
-  tidemark backup restore --apply --topic orders --set retention.ms=-1 /backup /var/tmp/orders`
+  tidemark backup restore --apply --bootstrap-server kafka1:9092 --topic orders /backup
+  tidemark backup restore --apply --bootstrap-server kafka1:9092 --offsets-only --group billing /backup`
 
 // backupRestoreFlags holds the flags of "backup restore".
 type backupRestoreFlags struct {
 	rescue.BackupOptions
+	cluster                        topicrestore.Options
 	apply                          bool
 	time                           string
 	set, excluded, brokers, voters []string
@@ -60,22 +71,30 @@ type backupRestoreFlags struct {
 func backupRestoreCommand(o *options) *cobra.Command {
 	var b backupRestoreFlags
 	c := &cobra.Command{
-		Use: "restore BACKUP DIR", Short: "Create a node from a restore point (dry run without --apply)",
+		Use: "restore BACKUP [DIR]", Short: "Restore a node, a topic or a group's offsets (dry run without --apply)",
 		Long: backupRestoreHelp, Example: backupRestoreExample,
-		PreRunE: o.rejectEmpty("time", "topic", "exclude-topic", "brokers", "initial-controllers", "config"),
-		Args: func(_ *cobra.Command, args []string) error {
+		PreRunE: o.rejectEmpty("time", "topic", "exclude-topic", "brokers", "initial-controllers", "config",
+			"bootstrap-server", "command-config", "as", "group", "checkpoint-file"),
+		Args: func(c *cobra.Command, args []string) error {
+			if err := b.checkDestination(c, args); err != nil || b.intoCluster() {
+				return err
+			}
 			if len(args) != 2 || slices.Contains(args, "") {
-				return errors.New("specify a backup and a new directory: tidemark backup restore BACKUP DIR")
+				return errors.New("specify a backup and a new directory: tidemark backup restore BACKUP DIR; " +
+					"for a running cluster, pass --bootstrap-server instead of DIR")
 			}
 			return checkLogDirName(args[1])
 		},
 		RunE: func(_ *cobra.Command, args []string) error {
-			b.From.FS, b.From.Path, b.To = o.fs, args[0], args[1]
+			if b.From.FS, b.From.Path = o.fs, args[0]; b.intoCluster() {
+				return b.restoreIntoCluster(o)
+			}
+			b.To = args[1]
 			return o.rescue(nil, b.apply, "", func(r rescue.Options) (*rescue.Summary, error) { return b.run(o, r) })
 		},
 	}
 	f := c.Flags()
-	f.BoolVar(&b.apply, "apply", false, "restore the node")
+	f.BoolVar(&b.apply, "apply", false, "make the changes")
 	f.StringVar(&b.time, "time", "", "use the last restore point up to this `TIME`")
 	f.IntVar(&b.Point, "point", 0, "use the restore point with this `NUMBER`")
 	f.StringSliceVar(&o.topics, "topic", nil, "only topics with these `NAMES`; * and ? match as in a shell")
@@ -87,8 +106,9 @@ func backupRestoreCommand(o *options) *cobra.Command {
 	f.Int32SliceVar(&b.Controllers, "controllers", nil, "the `IDS` of a static quorum (default: the brokers)")
 	f.StringSliceVar(&b.voters, "initial-controllers", nil, "the voters of a dynamic quorum, each as `ID@HOST:PORT`")
 	f.Lookup("controllers").DefValue, b.changed = "", f.Changed
-	noFiles(c, "time", "point", "topic", "exclude-topic", "set", "node-id", "brokers", "controllers",
-		"initial-controllers")
+	o.completeBackupTopics(c)
+	noFiles(c, "time", "point", "exclude-topic", "set", "node-id", "brokers", "controllers", "initial-controllers")
+	b.addClusterFlags(o, c)
 	return c
 }
 
@@ -110,7 +130,11 @@ func (b *backupRestoreFlags) run(o *options, r rescue.Options) (*rescue.Summary,
 			b.NodeID, roles)
 	}
 	b.Select = func(topics []string) ([]string, error) { return selectRestored(topics, o.topics, b.excluded) }
+	left := b.warnOfEarlierTopics(o, r)
 	summary, err := rescue.FromBackup(o.ctx, r, b.BackupOptions)
+	if err == nil {
+		summary.Left += left
+	}
 	if info, statErr := o.fs.Stat(b.To); b.apply && cmp.Or(err, statErr) == nil && info.Sys().(*syscall.Stat_t).Uid == 0 {
 		fmt.Fprintf(o.env.Stderr, "note: the files belong to root; if the broker runs as another user, run chown -R USER: "+
 			"%s\n", shell.Quote(b.To))

@@ -86,6 +86,15 @@ func (o *options) bytesProgress(what string, total int64) (add func(int64), end 
 	return bar.add, bar.end
 }
 
+// offsetsProgress shows the progress unless total is 0.
+func (o *options) offsetsProgress(what string, total int64) (add func(int64), end func()) {
+	bar := noProgress()
+	if total > 0 {
+		bar = o.startOffsetsProgress(what, total)
+	}
+	return bar.add, bar.end
+}
+
 func noProgress() *progress { return &progress{stop: make(chan struct{})} }
 
 // every calls show at an interval until the progress ends.

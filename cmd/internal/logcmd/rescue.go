@@ -51,6 +51,11 @@ func (o *options) rescue(dirs []string, apply bool, idle string,
 	if err != nil {
 		return err
 	}
+	return o.finishRescue(summary, apply, idle)
+}
+
+// finishRescue prints the summary, and returns the exit status.
+func (o *options) finishRescue(summary *rescue.Summary, apply bool, idle string) error {
 	if o.json {
 		_ = o.emitSummary(summary) // o.stdout records write errors
 	} else {
