@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/security/keystore"
 )
 
 // AuthFailure returns a Failure for an error that a retry cannot fix: SASL authentication failed, or one side rejected
@@ -49,9 +51,7 @@ func brokerFailure(err error, code *kerr.Error) *Failure {
 }
 
 func isTLSFailure(err error) bool {
-	var remote *net.OpError
-	return errors.As(err, new(handshakeError)) ||
-		errors.As(err, &remote) && remote.Op == "remote error" // an alert that the broker sent
+	return errors.As(err, new(handshakeError)) || keystore.PeerAlert(err) != nil
 }
 
 // handshakeTimeout limits the SaslHandshake request that lists a broker's mechanisms.

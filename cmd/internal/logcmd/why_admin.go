@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/java/textfile"
 	"tidemark/internal/observe/why"
+	"tidemark/internal/security/keystore"
 )
 
 // adminPort is the admin port of a running broker.
@@ -100,9 +100,9 @@ func adminConnectionError(host string, err error) error {
 		return fmt.Errorf("cannot verify the admin port at %s (%w): --command-config needs a truststore with the CA, "+
 			"and --admin a host that is in the certificate", host, rejected.Err)
 	}
-	if alert, ok := errors.AsType[*net.OpError](err); ok && alert.Op == "remote error" {
+	if alert := keystore.PeerAlert(err); alert != nil {
 		return fmt.Errorf("the admin port at %s rejected the TLS handshake (%w): check the keystore and the other ssl.* "+
-			"settings in --command-config", host, alert.Err)
+			"settings in --command-config", host, alert)
 	}
 	if errors.Is(err, http.ErrSchemeMismatch) {
 		return fmt.Errorf("the admin port at %s does not use TLS: remove https:// from --admin, or add it to the "+

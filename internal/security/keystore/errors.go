@@ -1,6 +1,10 @@
 package keystore
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+	"net"
+)
 
 // Error corresponds to a Kafka exception. Tool output and responses include its Java class name.
 type Error struct {
@@ -29,4 +33,13 @@ func invalid(message string) error { return &Error{Class: classInvalid, Message:
 
 func rejection(format string, args ...any) error {
 	return &Error{Class: classConfig, Message: fmt.Sprintf(format, args...)}
+}
+
+// PeerAlert returns the TLS alert with which the peer has rejected a connection, or nil if err has another cause.
+// Another attempt would fail in the same way.
+func PeerAlert(err error) error {
+	if failure, ok := errors.AsType[*net.OpError](err); ok && failure.Op == "remote error" {
+		return failure.Err
+	}
+	return nil
 }

@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"maps"
 	"math"
-	"net"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -18,6 +17,7 @@ import (
 	"time"
 
 	"tidemark/internal/base/await"
+	"tidemark/internal/security/keystore"
 	"tidemark/internal/security/oauth"
 )
 
@@ -165,15 +165,10 @@ func (r *tokenRequest) attempt(ctx context.Context) (token string, retry bool, e
 	}
 	status, body, err := r.endpoint.Request(ctx, http.MethodPost, r.header, strings.NewReader(form.Encode()))
 	if err != nil {
-		return "", status == 0 && !isTLSAlert(err), fmt.Errorf("cannot get a token from %s: %w", r.endpoint, err)
+		retry = status == 0 && keystore.PeerAlert(err) == nil
+		return "", retry, fmt.Errorf("cannot get a token from %s: %w", r.endpoint, err)
 	}
 	return readTokenResponse(status, body)
-}
-
-// isTLSAlert reports whether the provider has rejected the handshake, which another attempt would not change.
-func isTLSAlert(err error) bool {
-	remote, ok := errors.AsType[*net.OpError](err)
-	return ok && remote.Op == "remote error"
 }
 
 // readTokenResponse quotes only the error fields of a response, because others may hold secrets.
