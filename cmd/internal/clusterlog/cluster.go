@@ -164,6 +164,14 @@ func (c *Cluster) Open(selected []kafka.TopicPartition) []*Partition {
 	return partitions
 }
 
+// Reopen is like [Cluster.Open] for a partition that is opened any number of times. It releases the earlier results.
+func (c *Cluster) Reopen(tp kafka.TopicPartition) *Partition {
+	c.mu.Lock()
+	c.opened = slices.DeleteFunc(slices.Clone(c.opened), func(p *Partition) bool { return p.name == tp })
+	c.mu.Unlock()
+	return c.Open([]kafka.TopicPartition{tp})[0]
+}
+
 // OpenAt returns a partition whose topic id and offsets the caller has looked up before it connected.
 func (c *Cluster) OpenAt(tp kafka.TopicPartition, info scan.Info) *Partition {
 	p, epoch := c.newPartitions(tp)[0], record.NoLeaderEpoch

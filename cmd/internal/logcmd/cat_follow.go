@@ -121,6 +121,7 @@ func (f *subscriber) scanOf(t target.Target, from, to int64) partitionScan {
 
 func (f *subscriber) Announce(t target.Target, from, to int64) {
 	s := f.scanOf(t, from, to)
+	s.registry.Expire(f.o.env.Now())
 	inspect.Announce(t, s.wanted, s.registry)
 }
 

@@ -150,7 +150,7 @@ func (o *options) clusterSchemas(topic string) (target.Target, error) {
 		return target.Target{}, fmt.Errorf("the topic %s does not exist, or you are not authorized to access it; "+
 			"--schemas takes a registry's URL, another topic, or the path of a copy, such as ./%s-0", topic, schemas.Topic)
 	}
-	p := o.live.Open([]kafka.TopicPartition{tp})[0]
+	p := o.live.Reopen(tp)
 	if err := p.Err(); err != nil {
 		return target.Target{}, fmt.Errorf("%s: %w", topic, err)
 	}

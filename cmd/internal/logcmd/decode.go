@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/schemas"
 	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/commitlog"
 )
 
 const schemasDir = schemas.Topic + "-0"
@@ -34,45 +35,46 @@ func (d *decodeFlags) wanted() bool { return d.decode || d.schemas != "" }
 
 // loadSchemas returns nil if there is nothing to decode.
 func (o *options) loadSchemas(d decodeFlags, args []string, in input) (*schemas.Registry, error) {
-	if !d.wanted() || len(in.targets) == 0 {
+	switch {
+	case !d.wanted() || len(in.targets) == 0:
 		return nil, nil
-	}
-	if d.schemas != "" && !registryclient.IsURL(d.schemas) {
-		if _, err := o.fs.Stat(d.schemas); err != nil && strings.Contains(d.schemas, ":") { // it may hold a password
-			return nil, errors.New("--schemas: no such directory exists; a URL must start with http:// or https://")
+	case d.schemas == "":
+		return o.defaultSchemas(args, in)
+	case registryclient.IsURL(d.schemas):
+		settings, err := o.registrySettings()
+		if err != nil {
+			return nil, err
 		}
-		return o.schemasFromTopic(d, args, in)
+		return o.schemasFromURL(d.schemas, settings)
 	}
+	if _, err := o.fs.Stat(d.schemas); err != nil && strings.Contains(d.schemas, ":") { // it may hold a password
+		return nil, errors.New("--schemas: no such directory exists; a URL must start with http:// or https://")
+	}
+	return o.schemasFromTopic(d.schemas, args, in)
+}
+
+// defaultSchemas prefers the registry in the client settings. It falls back to the topic, because an application's
+// config file may name a registry that only the application can reach.
+func (o *options) defaultSchemas(args []string, in input) (*schemas.Registry, error) {
 	settings, err := o.registrySettings()
 	if err != nil {
 		return nil, err
 	}
-	urls := cmp.Or(d.schemas, strings.TrimSpace(settings[registryclient.URLKey]))
+	urls := strings.TrimSpace(settings[registryclient.URLKey])
 	if urls == "" {
-		return o.schemasFromTopic(d, args, in)
+		registryclient.AdviseMissingURL(o.env, settings)
+		return o.schemasFromTopic("", args, in)
 	}
-	registry, err := o.schemasFromURL(urls, settings)
-	problem := err
-	if err == nil && o.live.registry.HasOtherContexts() {
-		problem = errors.New("the registry has several contexts; to select one, end its URL with /contexts/.NAME, " +
-			"or pass the URL as --schemas for the default context")
+	registry, urlErr := o.schemasFromURL(urls, settings)
+	if urlErr == nil {
+		return registry, nil
 	}
-	// An application's config file may name a registry that only the application can reach. The topic has all contexts.
-	if problem != nil && d.schemas == "" {
-		if fromTopic, topicErr := o.schemasFromTopic(d, args, in); topicErr == nil {
-			fmt.Fprintf(o.env.Stderr, "warning: using the topic %s instead of %s: %v\n", schemas.Topic, registryclient.URLKey,
-				problem)
-			return fromTopic, nil
-		}
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", registryclient.URLKey, err)
-		}
+	if registry, err = o.schemasFromTopic("", args, in); err != nil {
+		return nil, fmt.Errorf("%s: %w", registryclient.URLKey, urlErr)
 	}
-	if problem != nil && err == nil {
-		fmt.Fprintln(o.env.Stderr, "warning: using only the default context of the schema registry; to select another, "+
-			"end its URL with /contexts/.NAME")
-	}
-	return registry, err
+	fmt.Fprintf(o.env.Stderr, "warning: using the topic %s instead of %s: %v\n", schemas.Topic, registryclient.URLKey,
+		urlErr)
+	return registry, nil
 }
 
 func (o *options) registrySettings() (cli.Properties, error) {
@@ -86,44 +88,54 @@ func (o *options) schemasFromURL(urls string, settings cli.Properties) (_ *schem
 	if o.live.registry, err = registryclient.New(o.ctx, o.env, urls, settings); err != nil {
 		return nil, err
 	}
-	return schemas.Connect(o.live.registry.Get)
+	return schemas.Connect(o.live.registry.Get, o.warnOfSchemas)
 }
 
-func (o *options) schemasFromTopic(d decodeFlags, args []string, in input) (*schemas.Registry, error) {
-	if o.readsCluster() && !strings.Contains(d.schemas, "/") {
-		t, err := o.clusterSchemas(cmp.Or(d.schemas, schemas.Topic))
-		if err != nil {
-			return nil, fmt.Errorf("read the schemas: %w", err)
-		}
-		return o.readSchemas(t, in)
-	}
-	partitionDir := d.schemas
-	if partitionDir != "" {
-		args, in.targets = []string{partitionDir}, nil
-		if err := o.mountBackups(args); err != nil {
+// schemasFromTopic reads the topic or directory that source names, or the default one if it is empty.
+func (o *options) schemasFromTopic(source string, args []string, in input) (*schemas.Registry, error) {
+	if source != "" && !o.isClusterTopic(source) {
+		if err := o.mountBackups([]string{source}); err != nil {
 			return nil, err
 		}
 	}
-	if found := o.findSchemas(args, in.targets); found != "" {
-		partitionDir = found
+	open := func() (t target.Target, cfg commitlog.Config, err error) {
+		if t, err = o.openSchemas(source, args, in.targets); err == nil {
+			cfg, _ = in.settings.Topic(t)
+		}
+		return t, cfg, err
 	}
+	return inspect.LoadSchemas(o.fs, open, o.warnOfSchemas)
+}
+
+func (o *options) warnOfSchemas(text string) { fmt.Fprintln(o.env.Stderr, "warning:", text) }
+
+func (o *options) isClusterTopic(source string) bool {
+	return o.readsCluster() && !strings.Contains(source, "/")
+}
+
+func (o *options) openSchemas(source string, args []string, targets []target.Target) (t target.Target, err error) {
+	if o.isClusterTopic(source) {
+		if t, err = o.clusterSchemas(cmp.Or(source, schemas.Topic)); err != nil {
+			return t, fmt.Errorf("read the schemas: %w", err)
+		}
+		return t, nil
+	}
+	if source != "" {
+		args, targets = []string{source}, nil
+	}
+	partitionDir := cmp.Or(o.findSchemas(args, targets), source)
 	if partitionDir == "" {
-		return nil, fmt.Errorf("--decode: there is no directory %s next to %s; if the schema registry's topic has "+
-			"another name or is on another disk or broker, pass its directory as --schemas", schemasDir, in.targets[0].Dir)
+		return t, fmt.Errorf("--decode: there is no directory %s next to %s; if the schema registry's topic has "+
+			"another name or is on another disk or broker, pass its directory as --schemas", schemasDir, targets[0].Dir)
 	}
 	found, err := target.Resolve(o.fs, []string{partitionDir})
 	if err != nil {
-		return nil, fmt.Errorf("read the schemas: %w", err)
+		return t, fmt.Errorf("read the schemas: %w", err)
 	}
 	if len(found) != 1 {
-		return nil, fmt.Errorf("--schemas: %s has no %s; specify the registry topic's directory", partitionDir, schemasDir)
+		return t, fmt.Errorf("--schemas: %s has no %s; specify the registry topic's directory", partitionDir, schemasDir)
 	}
-	return o.readSchemas(found[0], in)
-}
-
-func (o *options) readSchemas(t target.Target, in input) (*schemas.Registry, error) {
-	cfg, _ := in.settings.Topic(t)
-	return inspect.LoadSchemas(o.fs, t, cfg, func(text string) { fmt.Fprintln(o.env.Stderr, "warning:", text) })
+	return found[0], nil
 }
 
 // findSchemas looks for the schema registry's partition next to the selected partitions, and then inside the paths.

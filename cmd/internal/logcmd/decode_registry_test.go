@@ -31,12 +31,11 @@ func serveRegistry(w http.ResponseWriter, r *http.Request) {
 
 		"/api/subjects/shop%2Fcolor/versions/2": fmt.Sprintf(`{"id":6,"schema":%q}`,
 			`{"type":"enum","name":"Color","symbols":["RED","BLUE"]}`),
-
-		"/shared/contexts":      `[".",".prod"]`,
-		"/shared/schemas/ids/1": `{"schema":"\"bytes\""}`,
 	}[r.URL.EscapedPath()]
+	inPool := r.Header.Get("Authorization") == "Bearer pool" && r.Header.Get("target-sr-cluster") == "lsrc-1" &&
+		r.Header.Get("Confluent-Identity-Pool-Id") == "pool-1"
 	switch user, password, _ := r.BasicAuth(); {
-	case user+":"+password != registryUser && r.Header.Get("Authorization") != "Bearer hidden":
+	case user+":"+password != registryUser && r.Header.Get("Authorization") != "Bearer hidden" && !inPool:
 		http.Error(w, user, http.StatusUnauthorized)
 	case strings.HasPrefix(r.URL.Path, "/ui/"):
 		fmt.Fprint(w, "<html>")
@@ -94,9 +93,10 @@ func TestSchemasFromARegistry(t *testing.T) {
 		{dir + "/old-0 --schemas " + login(plain) + "/api", 0, "no schema has the id 1"},
 		{dir + "/old-0" + config(login(broken)), 0, `"customer-17"`},
 		{dir + "/old-0" + config("mock://test"), 0, "using the topic _schemas"},
-		{dir + "/old-0" + config(login(plain)+"/shared"), 0, `"customer-17"`},
-		{dir + "/old-0 --schemas " + login(plain) + "/shared", 0, "using only the default context"},
-		{cluster + config(login(plain)+"/shared"), 0, "using only the default context"},
+		{cluster + config(plain.URL+"/api", "bearer.auth.token=pool", "bearer.auth.credentials.source=STATIC_TOKEN",
+			"bearer.auth.logical.cluster=lsrc-1", "schema.registry.bearer.auth.identity.pool.id=pool-1"), 0, blue},
+		{cluster + config(plain.URL+"/api", userInfo, "basic.auth.credentials.source=USER_INFO"), 0, blue},
+		{dir + "/old-0" + config("", userInfo), 0, "no effect without schema.registry.url: basic.auth.user.info"},
 		{cluster + config(plain.URL+"/api", java...), 0, "schema.registry.ssl.* has no effect"},
 		{cluster + config(plain.URL+"/api", userInfo, "bearer.auth.token=hidden"), 0, "bearer.auth.token has no effect"},
 		{cluster + config("{{ URL }}") + " --decode=false", 0, "0x000000000702"},
@@ -117,6 +117,14 @@ func TestSchemasFromARegistry(t *testing.T) {
 		if status != c.status || !strings.Contains(out+errs, c.want) || strings.Contains(out+errs, "hidden") ||
 			c.want == blue && errs != "" {
 			t.Errorf("%s: want status %d and %q, got status %d and\n%s%s", c.flags, c.status, c.want, status, out, errs)
+		}
+	}
+	for _, key := range []string{"basic.auth.user.info", "basic.auth.credentials.source", "bearer.auth.client.secret",
+		"bearer.auth.logical.cluster", "schema.registry.password", "schema.registry.ssl.crl.location", "proxy.host",
+		"request.header.X-Api-Key"} {
+		_, errs, status := callLog(t, "cat "+dir+"/t-0"+config(login(plain)+"/api", key+"=hidden"))
+		if status != 0 || !strings.Contains(errs, key+" has no effect") || strings.Contains(errs, "hidden") {
+			t.Errorf("%s: status %d and %s", key, status, errs)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package logcmd
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -10,6 +11,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/scan"
+	"tidemark/internal/offline/schemas"
 )
 
 // keySearch adapts --key-equals to the schemas of each topic. A key index and a broker's scan compare only stored
@@ -25,6 +27,7 @@ type keySearch struct {
 type topicKeys struct {
 	term    *inspect.Term
 	subject string // set if only its schemas were used
+	samples []inspect.SampledKey
 	scans   []partitionScan
 	matched bool
 }
@@ -33,7 +36,7 @@ type topicKeys struct {
 // download as much from object storage as the whole search.
 func (t *topicKeys) needsSample() bool {
 	return !t.matched || slices.ContainsFunc(t.scans, func(s partitionScan) bool {
-		return s.registry != nil || s.wanted.Usage.Unindexed.Load() > 0 || s.wanted.Usage.ScannedBytes.Load() > 0
+		return s.wanted.Usage.Unindexed.Load() > 0 || s.wanted.Usage.ScannedBytes.Load() > 0
 	})
 }
 
@@ -66,50 +69,98 @@ func (k *keySearch) run(s partitionScan, read func(partitionScan) error) error {
 	return err
 }
 
-func (k *keySearch) topic(s partitionScan) *topicKeys {
-	name := s.target.Topic
-	if k.byName[name] != nil {
-		return k.byName[name]
+// plan looks up the key in all topics before the search, because a sample would interrupt a cluster's read-ahead.
+func (k *keySearch) plan(in input, a catOptions, wanted inspect.CatOptions, registry *schemas.Registry) {
+	if k.text == nil || registry == nil || a.last != nil && *a.last == 0 {
+		return
 	}
-	topic := &topicKeys{term: s.wanted.Keys}
-	k.byName[name], k.topics = topic, append(k.topics, topic)
-	if s.registry != nil {
-		lookup := s.registry.LookUpKey(name, *k.text)
-		if topic.term, topic.subject = topic.term.WithEncodings(lookup), lookup.Subject; lookup.Err != nil {
-			fmt.Fprintf(k.env.Stderr, "note: %s: every key must be read and decoded, because %v\n", printable.Line(name),
-				lookup.Err)
+	byTopic := map[string][]partitionScan{}
+	for _, t := range in.targets {
+		config, _ := in.settings.Topic(t)
+		s := partitionScan{target: t, config: config, wanted: wanted, registry: registry}
+		byTopic[t.Topic] = append(byTopic[t.Topic], s)
+	}
+	for _, t := range in.targets {
+		if scans := byTopic[t.Topic]; k.byName[t.Topic] == nil {
+			k.addTopic(scans[0], k.sample(scans))
 		}
 	}
-	return topic
 }
 
-// reportSkipped checks one key of each topic. It runs after the search, so that it does not delay the results.
-func (k *keySearch) reportSkipped() {
-	decoded := false
-	for _, topic := range k.topics {
-		var skipped []partitionScan
-		for _, s := range topic.scans {
-			if len(skipped) < maxKeySamples && usedLookup(s) {
-				skipped = append(skipped, s)
-			}
+func (k *keySearch) topic(s partitionScan) *topicKeys {
+	if k.byName[s.target.Topic] == nil {
+		k.addTopic(s, nil)
+	}
+	return k.byName[s.target.Topic]
+}
+
+func (k *keySearch) addTopic(s partitionScan, samples []inspect.SampledKey) {
+	name, topic := s.target.Topic, &topicKeys{term: s.wanted.Keys, samples: samples}
+	k.byName[name], k.topics = topic, append(k.topics, topic)
+	if s.registry == nil {
+		return
+	}
+	var keys []*schemas.Decoded
+	for _, sample := range samples {
+		keys = append(keys, sample.Decode(s.registry))
+	}
+	lookup := s.registry.LookUpKey(name, *k.text, keys...)
+	if lookup.Err == nil && lookup.HasSchemas && k.omitted.fail {
+		lookup.Err = errors.New("--fail-if-partial is set, and a lookup would skip keys with other schemas")
+	}
+	if topic.term, topic.subject = topic.term.WithEncodings(lookup), lookup.Subject; lookup.Err != nil {
+		fmt.Fprintf(k.env.Stderr, "note: %s: every key must be read and decoded, because %v\n", printable.Line(name),
+			lookup.Err)
+	}
+}
+
+// sample reads records from the first partition of a topic that has keys. A search that decodes with --fail-if-partial
+// samples every partition.
+func (k *keySearch) sample(partitions []partitionScan) (all []inspect.SampledKey) {
+	tried := 0
+	for _, s := range partitions {
+		decodes := s.registry != nil
+		enough := tried >= maxKeySamples || slices.ContainsFunc(all, inspect.SampledKey.HasKey)
+		if kafka.IsInternalTopic(s.target.Topic) || enough && !(decodes && k.omitted.fail) {
+			break
 		}
-		if len(skipped) == 0 || kafka.IsInternalTopic(skipped[0].target.Topic) || !topic.needsSample() {
-			continue
+		samples, err := inspect.SampleEnds(k.fs, s.target, s.config, s.wanted.Range, decodes)
+		if all = append(all, samples...); err != nil {
+			s.wanted.Warn(fmt.Sprintf("%s: cannot check how the keys are encoded: %v", s.target.Name(), err))
+			break
 		}
-		decoded = decoded || skipped[0].registry != nil
-		if topic.subject != "" {
-			fmt.Fprintf(k.env.Stderr, "note: the key was looked up only with the schemas of the subject %s; if the topic "+
-				"uses others too, search with --key\n", printable.Line(topic.subject))
-		}
-		for _, s := range skipped {
-			if k.checkSample(s) {
-				break
-			}
+		if len(samples) > 0 {
+			tried++
 		}
 	}
-	if decoded { // a sample says nothing about the other records
-		fmt.Fprintln(k.env.Stderr, "note: the lookup skips keys with an unknown schema or an unusual encoding; "+
-			"to decode every key, search with --key")
+	return all
+}
+
+// reportSkipped says which keys the lookups cannot have found.
+func (k *keySearch) reportSkipped() {
+	skips := "" // a sample says nothing about the other records
+	for _, topic := range k.topics {
+		skipped := slices.DeleteFunc(slices.Clone(topic.scans), func(s partitionScan) bool { return !usedLookup(s) })
+		if len(skipped) == 0 || kafka.IsInternalTopic(skipped[0].target.Topic) {
+			continue
+		}
+		switch {
+		case skipped[0].registry == nil:
+			if topic.needsSample() { // after the search, so that it does not delay the results
+				topic.samples = k.sample(skipped[:min(len(skipped), maxKeySamples)])
+			}
+		case topic.subject == "":
+			skips = cmp.Or(skips, "an unknown schema")
+		case len(k.topics) == 1:
+			skips = "a schema outside the subject " + printable.Line(topic.subject)
+		default:
+			skips = "a schema outside the subject TOPIC-key"
+		}
+		topic.checkSamples(skipped[0])
+	}
+	if skips != "" {
+		fmt.Fprintf(k.env.Stderr, "note: the lookup skips keys with %s or with an unusual encoding; to decode every key, "+
+			"search with --key\n", skips)
 	}
 	// A search that ends without a match has a note of its own.
 	hasResults := k.follows || slices.ContainsFunc(k.topics, func(t *topicKeys) bool { return t.matched })
@@ -127,24 +178,16 @@ func usedLookup(s partitionScan) bool {
 // mayMissEncodedKeys reports whether a search without --decode can skip an encoding of the key without a warning. A
 // scan of all records warns about an encoded string, but the encoding of a number or an object lacks its text.
 func (k *keySearch) mayMissEncodedKeys(t *topicKeys) bool {
-	first := t.scans[0]
-	return first.registry == nil && !kafka.IsInternalTopic(first.target.Topic) &&
+	return len(t.scans) > 0 && t.scans[0].registry == nil && !kafka.IsInternalTopic(t.scans[0].target.Topic) &&
 		(json.Valid([]byte(*k.text)) || slices.ContainsFunc(t.scans, usedLookup))
 }
 
-// checkSample returns false if the partition has provided no key.
-func (k *keySearch) checkSample(s partitionScan) bool {
-	sample, err := inspect.SampleKey(k.fs, s.target, s.config, s.wanted.Range)
-	if err != nil {
-		s.wanted.Warn(fmt.Sprintf("%s: cannot check how the keys are encoded: %v", s.target.Name(), err))
-		return true
+func (t *topicKeys) checkSamples(s partitionScan) {
+	for _, sample := range t.samples {
+		if reason := t.term.WhySkipped(sample, s.registry); reason != "" {
+			s.wanted.Warn(printable.Line(fmt.Sprintf("%s: the search skips keys like the one at offset %d: %s",
+				sample.Target.Name(), sample.Offset, reason)))
+			return
+		}
 	}
-	if sample == nil {
-		return false
-	}
-	if reason := s.wanted.Keys.WhySkipped(sample, s.target.Topic, s.registry); reason != "" {
-		s.wanted.Warn(printable.Line(fmt.Sprintf("%s: the search skips keys like the one at offset %d: %s",
-			s.target.Name(), sample.Offset, reason)))
-	}
-	return true
 }

@@ -85,8 +85,8 @@ func (o *options) printOmitted() []target.Omission {
 			o.live.incomplete = true
 		}
 		level := "note:"
-		if x.Reason == target.Gap || o.readsCluster() && x.Reason != target.OpenTransaction &&
-			x.Reason != target.MaxLateness {
+		if x.Reason == target.Gap || x.Reason == target.Undecoded ||
+			o.readsCluster() && x.Reason != target.OpenTransaction && x.Reason != target.MaxLateness {
 			level = "warning:"
 		}
 		if s.counts[x.Reason]++; s.counts[x.Reason] <= human.MaxListed {

@@ -3,7 +3,9 @@ package logcmd
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 
 	"tidemark/internal/human/shell"
@@ -35,9 +37,22 @@ func (o *options) scanEach(what string, args []string, in input, a catOptions, r
 		return err
 	}
 	keys := keySearch{options: o, text: a.keyEquals, follows: a.follow, byName: map[string]*topicKeys{}}
-	wanted.Omit = func(x target.Omission) { o.omit(x) }
+	undecoded := map[string]target.Omission{} // by directory; the counts are final only when the search ends
+	defer func() {
+		for _, dir := range slices.Sorted(maps.Keys(undecoded)) {
+			o.omit(undecoded[dir])
+		}
+	}()
+	wanted.Omit = func(x target.Omission) {
+		if x.Reason == target.Undecoded {
+			undecoded[x.Dir] = x
+		} else {
+			o.omit(x)
+		}
+	}
 	o.needOffsets(wanted.FromOffset, wanted.ToOffset)
 	o.announceCost(in, a, wanted)
+	keys.plan(in, a, wanted, registry)
 	newScan := func(t target.Target) partitionScan {
 		config, _ := in.settings.Topic(t)
 		s := partitionScan{t, config, wanted, registry, func() { o.explainEmptyRange(in, a, t) }}

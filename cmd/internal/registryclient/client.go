@@ -11,9 +11,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
+	"maps"
 	"net/http"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -21,6 +20,7 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/base/await"
 	"tidemark/internal/offline/schemas"
+	"tidemark/internal/security/keystore"
 )
 
 const (
@@ -41,9 +41,9 @@ type Client struct {
 }
 
 type server struct {
-	url           string // without credentials
-	authorization string
-	transport     *http.Transport
+	url         string // without credentials
+	credentials http.Header
+	transport   *http.Transport
 }
 
 // Close closes the connections.
@@ -87,14 +87,6 @@ func (c *Client) getWithRetries(path string, response any) error {
 	}
 }
 
-// HasOtherContexts reports whether the URL selects no context although the registry has several. Each context counts
-// its own ids, so an id may then lead to the wrong schema.
-func (c *Client) HasOtherContexts() bool {
-	var contexts []string
-	return !strings.Contains(c.servers[0].url, "/contexts/") && c.getFromAny("/contexts", &contexts) == nil &&
-		slices.ContainsFunc(contexts, func(name string) bool { return name != "." })
-}
-
 func (c *Client) getFromAny(path string, response any) (err error) {
 	first := int(c.preferred.Load())
 	for n := range c.servers {
@@ -120,14 +112,12 @@ func (s server) get(ctx context.Context, path string, into any) error {
 	}
 	request.Header.Set("Accept", "application/vnd.schemaregistry.v1+json, application/json")
 	request.Header.Set("User-Agent", "tidemark/"+cli.Version)
-	if s.authorization != "" {
-		request.Header.Set("Authorization", s.authorization)
-	}
+	maps.Copy(request.Header, s.credentials)
 	response, err := s.transport.RoundTrip(request)
 	if errors.As(err, new(*tls.CertificateVerificationError)) {
 		return fmt.Errorf("%w; for a private CA, set %sssl.ca.location in the file of --command-config", err, prefix)
-	} else if alert, ok := errors.AsType[*net.OpError](err); ok && alert.Op == "remote error" {
-		return fmt.Errorf("it rejected the TLS handshake (%w); check %sssl.*", alert.Err, prefix)
+	} else if alert := keystore.PeerAlert(err); alert != nil {
+		return fmt.Errorf("it rejected the TLS handshake (%w); check %sssl.*", alert, prefix)
 	} else if err != nil {
 		return fmt.Errorf("%w: %w", errNoResponse, err)
 	}
@@ -151,7 +141,7 @@ func (s server) get(ctx context.Context, path string, into any) error {
 // explain does not use the body of the response, which may repeat the credentials.
 func (s server) explain(status int) error {
 	switch {
-	case status == http.StatusUnauthorized && s.authorization == "":
+	case status == http.StatusUnauthorized && len(s.credentials) == 0:
 		return errors.New("credentials are required; set basic.auth.user.info=USER:PASSWORD in the file of " +
 			"--command-config")
 	case status == http.StatusUnauthorized:

@@ -1,9 +1,7 @@
 package registryclient
 
 import (
-	"cmp"
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"net"
@@ -39,12 +37,11 @@ func New(ctx context.Context, env *cli.Env, list string, settings cli.Properties
 	} else if len(tlsSettings(settings)) > 0 {
 		env.Advise("warning: %sssl.* has no effect, because the URL does not start with https://", prefix)
 	}
-	c := &Client{ctx: ctx}
+	c, login := &Client{ctx: ctx}, credentials{env, settings, map[string]bool{}}
 	for _, a := range addresses {
 		s := server{url: strings.TrimRight(a.String(), "/"), transport: &http.Transport{Proxy: http.ProxyFromEnvironment,
-			DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext, TLSHandshakeTimeout: 2 * connectTimeout,
-			MaxIdleConnsPerHost: 8}}
-		if s.authorization, err = authorization(env, a, settings); err != nil {
+			DialContext: (&net.Dialer{Timeout: connectTimeout}).DialContext, TLSHandshakeTimeout: 2 * connectTimeout}}
+		if s.credentials, err = login.headers(a); err != nil {
 			return nil, err
 		}
 		if trust != nil {
@@ -52,6 +49,7 @@ func New(ctx context.Context, env *cli.Env, list string, settings cli.Properties
 		}
 		c.servers = append(c.servers, s)
 	}
+	login.adviseUnused()
 	return c, nil
 }
 
@@ -86,41 +84,6 @@ func parseURLs(list string) (all []address, _ error) {
 		all = append(all, address{u, userInfo})
 	}
 	return all, nil
-}
-
-// authorization returns the value of the Authorization header, or "".
-func authorization(env *cli.Env, a address, settings cli.Properties) (string, error) {
-	basic := func(userInfo string) string { return "Basic " + base64.StdEncoding.EncodeToString([]byte(userInfo)) }
-	get := func(key string) string { return strings.TrimSpace(cmp.Or(settings[prefix+key], settings[key])) }
-	if a.userInfo != "" {
-		return basic(a.userInfo), nil
-	}
-	configured, _ := parseURLs(settings[URLKey])
-	i := slices.IndexFunc(configured, func(b address) bool {
-		return a.Scheme == b.Scheme && strings.EqualFold(a.Hostname(), b.Hostname())
-	})
-	userInfo, token := get("basic.auth.user.info"), get("bearer.auth.token")
-	if i >= 0 {
-		userInfo = cmp.Or(userInfo, configured[i].userInfo)
-	}
-	switch {
-	case i < 0 && settings[URLKey] != "":
-		if userInfo+token != "" {
-			env.Advise("the credentials for %s are not sent to %s", URLKey, a.URL)
-		}
-	case userInfo != "":
-		if token != "" {
-			env.Advise("warning: bearer.auth.token has no effect, because the schema registry also has a password")
-		}
-		return basic(userInfo), nil
-	case token != "":
-		return "Bearer " + token, nil
-	case strings.EqualFold(get("basic.auth.credentials.source"), "SASL_INHERIT"),
-		get("bearer.auth.credentials.source") != "":
-		return "", errors.New("this source of credentials for the schema registry is not supported; set " +
-			"basic.auth.user.info or bearer.auth.token")
-	}
-	return "", nil
 }
 
 // tlsSettings returns the registry's ssl.* settings without their prefix.

@@ -44,7 +44,7 @@ type recordsResponse struct {
 	Rows      []row
 	Cursors   map[int32]partitionCursor `json:"Places"`
 	Bytes     int64                     // work done, as in [logsearch.Search]
-	Undecoded bool                      // a search encountered a key or value with a missing or mismatched schema
+	Undecoded bool                      // a search dropped a record that might match if it could be decoded
 	// Instead suggests search terms that would match the first near miss.
 	Instead inspect.Suggestion `json:",omitzero"`
 	// Usage is nil if the broker is too old to know it. Such a broker also ignores [terms.KeyEquals].

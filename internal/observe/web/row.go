@@ -74,7 +74,7 @@ func (r *recordReader) newRow(partition int32, one timeline.Record) row {
 	}
 	first, open := r.open[one.Batch.ProducerID]
 	out.Aborted, out.Uncommitted = one.Aborted, open && one.Offset >= first && !one.Aborted
-	out.Key, out.Value = r.decode(one, schemas.KeyHeader, one.Key), r.decode(one, schemas.ValueHeader, one.Value)
+	out.Key, out.Value = r.decode(one, schemas.Keys(r.Topic)), r.decode(one, schemas.Values(r.Topic))
 	out.Headers = firstHeaders(one.Headers, r.fieldBytes())
 	out.MoreHeaders = int64(len(one.Headers) - len(out.Headers))
 	return out
@@ -87,18 +87,12 @@ func (r *recordReader) fieldBytes() int {
 	return listedBytes
 }
 
-// decode returns a key or value, decoded if it has a schema. The record header with the given name may hold the schema
-// id.
-func (r *recordReader) decode(one timeline.Record, header string, data []byte) field {
+// decode returns a key or value, decoded if it has a schema.
+func (r *recordReader) decode(one timeline.Record, p schemas.Part) field {
 	var d *schemas.Decoded
+	data := p.Data(one.Record)
 	if r.schemas != nil {
-		var id []byte
-		for _, h := range one.Headers {
-			if string(h.Key) == header {
-				id = h.Value
-			}
-		}
-		d = r.schemas.Decode(r.Topic, id, data)
+		d = r.schemas.Decode(p, p.Header(one.Record), data)
 	}
 	if d == nil {
 		return r.present(data)

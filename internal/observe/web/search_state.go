@@ -19,7 +19,7 @@ type searchState struct {
 	Finished     int64            // topics if AcrossTopics, and otherwise partitions
 	Unfinished   []searchPosition // up to maxRows unfinished partitions that this request read
 	Stop         string           // the limit at which the request has paused, or ""
-	Gaps         bool             // something could not be read
+	Gaps         bool             // something could not be read or decoded
 	Complete     bool             // the search has ended and has skipped nothing
 	Explanation  string           // the indexes used and the bytes read
 	Pending      []string         // problems that the next request may not have
@@ -38,7 +38,7 @@ type searchPosition struct {
 // results returns the data of the template "records.html".
 func (s *search) results() *recordList {
 	state := &searchState{searchTotals: s.totals, AcrossTopics: s.acrossTopics(), Stop: s.stop,
-		Gaps: s.skipped > 0 || s.stop == "" && s.done < len(s.names), Pending: s.pendingProblems(),
+		Gaps: s.gapCount() > 0 || s.stop == "" && s.done < len(s.names), Pending: s.pendingProblems(),
 		Earlier: s.totals.Matches, Undecoded: s.result.Undecoded, Instead: s.nearMissAddress()}
 	state.Matches += int64(len(s.result.Rows))
 	state.add(s.result.Usage)
@@ -50,6 +50,13 @@ func (s *search) results() *recordList {
 		Zone: s.zoneName()}
 	list.From, list.To = s.formatSpan(s.span())
 	return list
+}
+
+func (s *search) gapCount() int64 {
+	if s.result.Undecoded {
+		return s.skipped + 1
+	}
+	return s.skipped
 }
 
 func (s *search) measureProgress(state *searchState) {
@@ -91,8 +98,8 @@ func (s *search) nextLink(totals searchTotals) *link {
 	if s.acrossTopics() {
 		changes = append(changes, "next-topic", s.names[s.done])
 	}
-	if s.skipped > 0 {
-		changes = append(changes, "gaps", itoa(s.skipped))
+	if gaps := s.gapCount(); gaps > 0 {
+		changes = append(changes, "gaps", itoa(gaps))
 	}
 	next := &link{Text: "Continue", Address: s.searchURL(changes...) + "#records"}
 	if s.stop == "" {

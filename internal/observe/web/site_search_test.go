@@ -93,6 +93,14 @@ func TestSearchForAnExactKey(t *testing.T) {
 	visit(t, s, "topic=t&key=a&totals=1.2", 400, "remove it")
 }
 
+func TestUndecodedRecordMakesASearchIncomplete(t *testing.T) {
+	log := newLog(t, 0)
+	add(t, log, "\x00sixteen byte id", "\x00\x00\x00\x00\x09\x54")
+	s := siteWithTopics(t, map[string][]*commitlog.Reader{"t": {&log.Reader}, schemas.Topic: {&newLog(t, 0).Reader}})
+	runSearch(t, s, "topic=t&text=42", "is not complete", "missing or mismatched schema")
+	runSearch(t, s, "topic=t&key=42", "is complete", "-missing or mismatched schema")
+}
+
 func TestSearchUsesTheKeyIndex(t *testing.T) {
 	reads := &offlinetest.LogReads{FS: vfs.NewMem()}
 	log := logOn(t, reads)

@@ -64,7 +64,7 @@ func (s *ParquetSummary) jsonOf(d *schemas.Decoded) []byte {
 	if d == nil {
 		return nil
 	}
-	if d.Error != "" {
+	if d.Error != "" && !d.MaybeBinary {
 		s.Undecoded++
 	}
 	return d.JSON

@@ -30,7 +30,8 @@ type CatOptions struct {
 	Warn     func(text string)
 	Progress func(bytes int64) // see [scan.Options]
 	Usage    *scan.Usage       // may be nil
-	// Omit receives the parts of the range that are omitted. It may be nil.
+	// Omit receives the parts of the range that are omitted. It may be nil. An omission of [target.Undecoded] records
+	// includes those of earlier calls with the same State.
 	Omit func(target.Omission)
 
 	Window *scan.Window // may be nil
@@ -42,8 +43,9 @@ type CatOptions struct {
 type CatState struct {
 	Records int64
 
-	warned decodeFailures
-	missed bool // a near miss was reported
+	warned    decodeFailures
+	undecoded undecodedRecords
+	missed    bool // a near miss was reported
 }
 
 func (o *CatOptions) omit(x target.Omission) {
@@ -152,6 +154,8 @@ func (c *catSink) search(fsys vfs.FS, cfg commitlog.Config, f *filter) error {
 	}
 	f.keys, f.grep, f.control, f.topic = o.Keys, o.Grep, o.showsControl(), t.Topic
 	c.CatState = cmp.Or(o.State, new(CatState))
+	c.counted = c.undecoded
+	defer c.omitUndecoded()
 	from, to := o.Offsets(log)
 	if err := scan.Records(log, o.searchOptions(t, f.registry), f.newMatches, c.take); err != nil {
 		return err
@@ -172,6 +176,7 @@ type catSink struct {
 	visit  func(*match) error
 	flush  func() error // may be nil
 	*CatState
+	counted undecodedRecords // by earlier calls, which may have read the same offsets
 
 	committed  *committedView // nil for read_uncommitted, and for a scan.Source, which hides records itself
 	classified record.Header  // the batch that verdict applies to
@@ -190,6 +195,12 @@ func (c *catSink) take(m *matches) error {
 		}
 		if one.missed != nil {
 			c.warnOfNearMiss(one.missed)
+			continue
+		}
+		if one.undecoded != "" {
+			if !c.counted.covers(one.info.Offset) {
+				c.undecoded.add(one.info.Offset, one.undecoded)
+			}
 			continue
 		}
 		if one.failure != nil {
@@ -238,6 +249,12 @@ func (c *catSink) classify(h *record.Header) (err error) {
 		return scan.ErrStop
 	}
 	return err
+}
+
+func (c *catSink) omitUndecoded() {
+	if c.undecoded != c.counted {
+		c.o.omit(c.undecoded.omission(c.target))
+	}
 }
 
 func (c *catSink) omitUnstable(from int64) {

@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"sync"
 	"unsafe"
 
@@ -44,6 +45,8 @@ type match struct {
 	err     error    // formatting error
 	failure *decodeFailure
 	missed  *missedRecord
+	// undecoded is the result of [filter.whyUndecided] for the record at info.Offset.
+	undecoded string
 }
 
 type missedRecord struct {
@@ -85,19 +88,24 @@ func (m *matches) Add(r *record.Record) (bytes int) {
 	var key, value *schemas.Decoded
 	decodes := m.registry != nil && !m.batch.IsControl()
 	if m.grown = 0; decodes {
-		key = m.decode(r, "key", schemas.KeyHeader, r.Key)
+		key = m.decode(r, schemas.Keys(m.topic), m.keys)
 	}
 	byKey := m.compareKey(r, key)
 	if byKey.outcome == miss {
+		m.keepUndecoded(r, m.whyUndecided(byKey.outcome, key, nil))
 		return m.grown
 	}
 	if decodes {
-		value = m.decode(r, "value", schemas.ValueHeader, r.Value)
+		value = m.decode(r, schemas.Values(m.topic), m.grep)
 	}
 	byGrep := m.compareAll(r, key, value)
-	if both := min(byKey.outcome, byGrep.outcome); both == hit {
+	both := min(byKey.outcome, byGrep.outcome)
+	if both == hit {
 		m.keepRecord(r, key, value)
-	} else if both == nearMiss && !m.missed {
+		return m.grown
+	}
+	m.keepUndecoded(r, m.whyUndecided(byKey.outcome, key, value))
+	if both == nearMiss && !m.missed {
 		m.missed = !m.batch.IsTransactional()
 		m.keep(match{missed: &missedRecord{r.Offset, byKey, byGrep}}, int(unsafe.Sizeof(missedRecord{})))
 	}
@@ -120,6 +128,12 @@ func (m *matches) keepRecord(r *record.Record, key, value *schemas.Decoded) {
 	m.text, m.view = text, DecodedRecord{}
 	info := LineInfo{r.Offset, r.Timestamp, r.Value == nil, m.batch.IsTransactional()}
 	m.keep(match{text: text[start:], info: info}, len(text)-start)
+}
+
+func (m *matches) keepUndecoded(r *record.Record, reason string) {
+	if reason != "" {
+		m.keep(match{undecoded: reason, info: LineInfo{Offset: r.Offset}}, len(reason))
+	}
 }
 
 func (m *matches) keep(one match, bytes int) {
@@ -154,12 +168,25 @@ func (f *filter) compareAll(r *record.Record, key, value *schemas.Decoded) (c co
 	return c
 }
 
-// decode returns nil unless data is in Confluent's wire format.
-func (m *matches) decode(r *record.Record, part, headerName string, data []byte) *schemas.Decoded {
-	d := decodePart(m.registry, m.topic, r, headerName, data)
-	if d != nil {
-		m.note(decodeFailure{r.Offset, part, "not decoded", d.Error})
-		m.note(decodeFailure{r.Offset, part, "only partly decoded", d.Warning})
+// whyUndecided returns the decoding problem without which a dropped record might have matched, or "".
+func (f *filter) whyUndecided(byKey outcome, key, value *schemas.Decoded) string {
+	switch {
+	case key == nil && value == nil:
+	case byKey == hit:
+		return cmp.Or(value.Problem(), key.Problem())
+	case !f.keys.storedOnly:
+		return key.Problem()
+	}
+	return ""
+}
+
+// decode returns nil unless the part is in Confluent's wire format. Data that may just be binary gets a warning only if
+// there is a term for this part.
+func (m *matches) decode(r *record.Record, p schemas.Part, term *Term) *schemas.Decoded {
+	d := decodePart(m.registry, p, r)
+	if d != nil && (!d.MaybeBinary || term != nil && !term.storedOnly) {
+		m.note(decodeFailure{r.Offset, p.Name(), "not decoded", d.Error, d.MaybeBinary})
+		m.note(decodeFailure{r.Offset, p.Name(), "only partly decoded", d.Warning, false})
 	}
 	return d
 }

@@ -12,45 +12,61 @@ import (
 	"tidemark/vfs"
 )
 
-// SampleKey returns a record with a key, preferably from the end of a range, or nil. It reads only a few batches.
-func SampleKey(fsys vfs.FS, t target.Target, cfg commitlog.Config, r Range) (sample *Record, _ error) {
+// A SampledKey is a record that shows how the keys of a partition are encoded.
+type SampledKey struct {
+	Target        target.Target
+	record.Record // without its value
+}
+
+// SampleEnds returns a record from the end of a range, preferably with a key, and with bothEnds also the first record.
+// It reads only a few batches.
+func SampleEnds(fsys vfs.FS, t target.Target, cfg commitlog.Config, r Range, bothEnds bool) ([]SampledKey, error) {
 	log, err := target.OpenForScan(fsys, t, cfg)
 	if err != nil {
 		return nil, err
 	}
 	from, to := r.Offsets(log)
 	log.Close()
-	starts := []int64{to - 1, to - 8} // the last offsets may be transaction markers
-	if r.ToTime != nil {
-		starts = append(starts, from)
-	}
-	for i := 0; i < len(starts) && sample == nil && err == nil; i++ {
-		r.FromOffset, r.ToOffset = new(max(starts[i], from)), &to
+	var samples []SampledKey
+	read := func(start int64) {
+		r.FromOffset, r.ToOffset = new(max(start, from)), &to
 		err = Cat(fsys, t, cfg, CatOptions{Range: r, Limit: 1}, func(one Record) error {
-			if one.Key != nil {
-				sample = &one
+			s := SampledKey{t, record.Record{Offset: one.Offset, Key: one.Key}}
+			for _, h := range one.Headers {
+				s.Headers = append(s.Headers, record.RecordHeader{Key: []byte(h.Key), Value: h.Value})
 			}
+			samples = append(samples, s)
 			return nil
 		})
 	}
-	return sample, err
+	if read(to - 1); err == nil && !slices.ContainsFunc(samples, SampledKey.HasKey) {
+		read(to - 8) // the last offsets may be transaction markers
+	}
+	if err == nil && (bothEnds || r.ToTime != nil && !slices.ContainsFunc(samples, SampledKey.HasKey)) {
+		read(from)
+	}
+	return samples, err
+}
+
+// HasKey reports whether the key is not null.
+func (s SampledKey) HasKey() bool { return s.Key != nil }
+
+// Decode returns nil unless the key is in Confluent's wire format.
+func (s SampledKey) Decode(registry *schemas.Registry) *schemas.Decoded {
+	return decodePart(registry, schemas.Keys(s.Target.Topic), &s.Record)
 }
 
 // WhySkipped says why a lookup of [Term.IndexKeys] cannot find keys that are encoded like the sample's, or returns "".
 // registry is nil if the search does not decode.
-func (t *Term) WhySkipped(sample *Record, topic string, registry *schemas.Registry) string {
-	var r record.Record
-	for _, h := range sample.Headers {
-		r.Headers = append(r.Headers, record.RecordHeader{Key: []byte(h.Key), Value: h.Value})
-	}
+func (t *Term) WhySkipped(sample SampledKey, registry *schemas.Registry) string {
 	if registry == nil {
-		if decodePart(new(schemas.Registry), topic, &r, schemas.KeyHeader, sample.Key) == nil {
+		if sample.Decode(new(schemas.Registry)) == nil {
 			return ""
 		}
 		return "it appears to have a schema; add --decode"
 	}
-	d := decodePart(registry, topic, &r, schemas.KeyHeader, sample.Key)
-	if d == nil {
+	d := sample.Decode(registry)
+	if d == nil || d.MaybeBinary {
 		return ""
 	} else if d.Error != "" {
 		return d.Error
@@ -59,9 +75,9 @@ func (t *Term) WhySkipped(sample *Record, topic string, registry *schemas.Regist
 	if isObject(d.JSON) && !slices.ContainsFunc(t.forms, func(f termVariant) bool { return isObject(f.data) }) {
 		return fmt.Sprintf("it has fields; specify the whole key, as in %.200s, or search with --key", []byte(d.JSON))
 	}
-	k := registry.LookUpKey(topic, string(d.JSON))
+	k := registry.LookUpKey(sample.Target.Topic, string(d.JSON), d)
 	if k.Err == nil && !slices.ContainsFunc(k.Stored, func(key []byte) bool { return bytes.Equal(key, sample.Key) }) {
-		return "its schema is not listed for the topic, or its encoding is unusual; search with --key"
+		return "its encoding is unusual; search with --key"
 	}
 	return ""
 }

@@ -13,28 +13,32 @@ func NewSelector(topic string, keys, grep *Term, registry *schemas.Registry) Sel
 	return Selector{filter{keys: keys, grep: grep, registry: registry, topic: topic}}
 }
 
-// Selects reports whether [CatDecoded] would select a record, and whether a key or value with a schema id had to be
-// matched undecoded. For a near miss (see [Term]), it returns the patterns that would select the record.
+// noSchemas is the result of decoding without a registry.
+var noSchemas = &schemas.Decoded{Error: "no schemas are known"}
+
+// Selects reports whether [CatDecoded] would select a record, or else whether it might if the record could be decoded.
+// For a near miss (see [Term]), it returns the patterns that would select the record.
 func (s *Selector) Selects(r *record.Record) (selected, undecoded bool, instead Suggestion) {
-	read := func(headerName string, data []byte) *schemas.Decoded {
-		if s.registry == nil {
-			undecoded = undecoded || schemas.NamesSchema(data)
-			return nil
+	read := func(p schemas.Part) *schemas.Decoded {
+		if s.registry != nil {
+			return decodePart(s.registry, p, r)
+		} else if p.LooksEncoded(p.Header(r), p.Data(r)) {
+			return noSchemas
 		}
-		d := decodePart(s.registry, s.topic, r, headerName, data)
-		undecoded = undecoded || d != nil && d.Error != ""
-		return d
+		return nil
 	}
-	key := read(schemas.KeyHeader, r.Key)
+	var value *schemas.Decoded
+	key := read(schemas.Keys(s.topic))
 	byKey, byGrep := s.compareKey(r, key), comparison{outcome: hit}
 	if byKey.outcome != miss && s.grep != nil {
-		byGrep = s.compareAll(r, key, read(schemas.ValueHeader, r.Value))
+		value = read(schemas.Values(s.topic))
+		byGrep = s.compareAll(r, key, value)
 	}
 	both := min(byKey.outcome, byGrep.outcome)
 	if both == nearMiss {
 		instead = suggest(byKey, byGrep)
 	}
-	return both == hit, undecoded, instead
+	return both == hit, both != hit && s.whyUndecided(byKey.outcome, key, value) != "", instead
 }
 
 // Suggestion has patterns that match a near miss. A field is empty if its term matches already.

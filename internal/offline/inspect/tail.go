@@ -72,7 +72,7 @@ func (l *Tail) nextWindow() CatOptions {
 	o.Omit = func(x target.Omission) {
 		if x.Reason == target.OpenTransaction { // a later window may correct its offset
 			l.unstable = &x
-		} else {
+		} else if x.Reason != target.Undecoded {
 			l.wanted.omit(x)
 		}
 	}
@@ -92,6 +92,10 @@ func (l *Tail) searchWindow() {
 	}
 	if l.done() && l.unstable != nil {
 		l.wanted.omit(*l.unstable)
+	}
+	// Records before the wanted number of matches cannot change the result.
+	if u := l.wanted.State.undecoded; u.count > 0 && (int64(len(l.offsets)) < l.count || u.to > l.offsets[0]) {
+		l.wanted.omit(u.omission(l.target))
 	}
 }
 

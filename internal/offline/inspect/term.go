@@ -249,6 +249,9 @@ func (t *Term) compare(c *comparison, stored []byte, d *schemas.Decoded) {
 	if d != nil && d.Error == "" && !t.storedOnly {
 		t.compareForms(c, d.JSON, nearMiss)
 		t.compareForms(c, stored, hit) // tools that do not decode print these bytes
+		if t.encodings != nil && t.encodings.MatchesOnlyField(d) {
+			*c = comparison{outcome: hit}
+		}
 	} else if len(t.forms) > 0 {
 		t.compareForms(c, stored, nearMiss)
 	}

@@ -34,7 +34,7 @@ func (s *keyStats) count(r *record.Record) {
 		s.size = len(r.Key)
 	}
 	switch {
-	case len(r.Key) != s.size || len(keyHeader(r)) > 0:
+	case len(r.Key) != s.size || len(s.wanted.part.Header(r)) > 0:
 		s.doubtful = true
 	case schemas.NamesSchema(r.Key):
 		s.wire++

@@ -19,7 +19,7 @@ import (
 
 // keyMatcher compares the keys of one topic with those that the user gave.
 type keyMatcher struct {
-	topic    string
+	part     schemas.Part
 	plain    bool              // no key has a schema
 	registry *schemas.Registry // nil if the user did not ask for decoding
 	keys     [][]byte
@@ -45,11 +45,11 @@ const undecoded = "undecoded"
 const lookalike = "other-notation"
 
 func newKeyMatcher(topic string, o CutOptions) *keyMatcher {
-	m := &keyMatcher{topic: topic, plain: o.PlainKeys || kafka.IsInternalTopic(topic), registry: o.Schemas, keys: o.Keys,
-		lookalikes: o.Lookalikes}
+	m := &keyMatcher{part: schemas.Keys(topic), plain: o.PlainKeys || kafka.IsInternalTopic(topic), registry: o.Schemas,
+		keys: o.Keys, lookalikes: o.Lookalikes}
 	for _, key := range o.Keys {
 		if m.registry != nil {
-			if d := m.registry.Decode(topic, nil, key); d != nil && d.Error == "" {
+			if d := m.registry.Decode(m.part, nil, key); d != nil && d.Error == "" {
 				key = d.JSON
 			}
 		}
@@ -75,30 +75,19 @@ func (m *keyMatcher) compare(r *record.Record) keyVerdict {
 	if m.plain || r.Key == nil {
 		return v
 	}
-	header := keyHeader(r)
+	header := m.part.Header(r)
 	if m.registry != nil {
-		v.decoded = m.registry.Decode(m.topic, header, r.Key)
+		v.decoded = m.registry.Decode(m.part, header, r.Key)
 	}
 	switch d := v.decoded; {
 	case v.match:
 	case m.registry == nil && (len(header) > 0 || schemas.NamesSchema(r.Key)):
 		v.kind, v.reason = undecoded, "in a schema registry's wire format, so not compared; add --decode, or "+
 			"--plain-keys if the topic has no schema"
-	case d == nil && len(header) > 0:
-		v.kind, v.reason = undecoded, "not compared, because the header "+schemas.KeyHeader+" has an unknown format"
 	case d != nil:
 		m.classifyDecoded(&v)
 	}
 	return v
-}
-
-func keyHeader(r *record.Record) (value []byte) {
-	for _, h := range r.Headers {
-		if string(h.Key) == schemas.KeyHeader {
-			value = h.Value
-		}
-	}
-	return value
 }
 
 // classifyDecoded matches the whole key, or its only value. One of several values does not identify the key: the number

@@ -2,23 +2,10 @@ package schemas
 
 import (
 	"cmp"
-	"encoding/binary"
-	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
-)
-
-// Serializers can identify the schema in these headers instead of in a prefix of the data.
-const (
-	KeyHeader   = "__key_schema_id"
-	ValueHeader = "__value_schema_id"
-)
-
-// The first byte of the wire format says whether a schema id or a GUID follows. The sizes include that byte.
-const (
-	magicID, sizeID     = 0, 5
-	magicGUID, sizeGUID = 1, 17
 )
 
 // Decoded is a key or value that refers to a schema. Either JSON or Error is set.
@@ -28,6 +15,18 @@ type Decoded struct {
 	JSON     json.RawMessage `json:"json,omitempty"`   // on one line
 	Error    string          `json:"error,omitempty"`
 	Warning  string          `json:"warning,omitempty"` // why a part of JSON is not decoded
+	// MaybeBinary qualifies Error: nothing suggests that the data resembles the wire format other than by chance.
+	MaybeBinary bool `json:"-"`
+
+	schema *schema // set with JSON
+}
+
+// Problem says why data that has a schema is not completely decoded, or returns "". d may be nil.
+func (d *Decoded) Problem() string {
+	if d == nil || d.MaybeBinary {
+		return ""
+	}
+	return cmp.Or(d.Error, d.Warning)
 }
 
 // A codec is a compiled schema.
@@ -40,71 +39,82 @@ type codec interface {
 	onlyField() string
 }
 
-// Decode decodes a key or value of a topic. header is the value of the record's [KeyHeader] or [ValueHeader], or nil.
-// The result is nil if the data is null or is not in the wire format.
-func (r *Registry) Decode(topic string, header, data []byte) *Decoded {
+// Decode decodes a key or value, given its [Part.Header]. The result is nil if the data is null or is not in the wire
+// format.
+func (r *Registry) Decode(p Part, header, data []byte) *Decoded {
 	if data == nil {
 		return nil
 	}
 	if len(header) > 0 {
 		data = slices.Concat(header, data)
 	}
-	s, payload, err := r.schemaOf(topic, data, len(header) > 0)
-	if s == nil {
+	name, payload, ok := parsePrefix(data)
+	if !ok && len(header) > 0 {
+		return &Decoded{Error: "the header " + p.headerName() + " has an unknown format"}
+	} else if !ok {
 		return nil
 	}
-	d := &Decoded{SchemaID: s.ID, Format: s.SchemaType}
-	if err != nil {
-		d.Error = err.Error()
+	from := origin{p, p.LooksEncoded(header, data)}
+	s, err := r.schemaOf(from, name)
+	if s == nil && !name.isValid() {
+		return nil
+	}
+	d := &Decoded{SchemaID: name.id}
+	if s != nil {
+		d.SchemaID, d.Format = s.ID, s.SchemaType
+	}
+	if err == nil {
+		err = d.decode(s, payload)
+	}
+	if err == nil {
 		return d
 	}
-	out := newOutput(len(payload))
-	if s.codec.decode(out, payload); out.err != nil {
-		d.Error = fmt.Sprintf("the data does not match schema %d: %v", s.ID, out.err)
-		return d
-	}
-	d.JSON = out.json
-	if out.unknownType != "" {
-		d.Warning = fmt.Sprintf("neither schema %d nor its references declare the type %.200q, so such values appear as "+
-			"base64 or numbers", s.ID, out.unknownType)
+	// A registry may also deny access to ids that do not exist, so that alone does not prove a schema.
+	forbidden := errors.Is(err, ErrForbidden) && (name.isUsualID() || !p.isKey)
+	knownGUID := name.guid != "" && s != nil
+	d.Error, d.MaybeBinary = err.Error(), !from.looksEncoded && !forbidden && !knownGUID && !r.hasSubject(p)
+	if d.MaybeBinary && name.guid != "" {
+		return nil
 	}
 	return d
 }
 
-// NamesSchema reports whether data begins like the wire format. Other binary data can begin that way by chance.
-func NamesSchema(data []byte) bool {
-	return len(data) >= sizeID && data[0] == magicID && int32(binary.BigEndian.Uint32(data[1:])) > 0 ||
-		len(data) >= sizeGUID && data[0] == magicGUID
+func (d *Decoded) decode(s *schema, payload []byte) error {
+	out := newOutput(len(payload))
+	if s.codec.decode(out, payload); out.err != nil {
+		return fmt.Errorf("the data does not match schema %d: %w", s.ID, out.err)
+	}
+	d.JSON, d.schema = out.json, s
+	if out.unknownType != "" {
+		d.Warning = fmt.Sprintf("neither schema %d nor its references declare the type %.200q, so such values appear as "+
+			"base64 or numbers", s.ID, out.unknownType)
+	}
+	return nil
 }
 
-// schemaOf returns the compiled schema that data refers to, or nil if data is not in the wire format.
-func (r *Registry) schemaOf(topic string, data []byte, fromHeader bool) (s *schema, payload []byte, err error) {
+type unknownSchemaError identifier
+
+func (e unknownSchemaError) Error() string { return "no schema has the " + identifier(e).String() }
+
+// schemaOf returns the schema if it exists, and an error unless it is compiled.
+func (r *Registry) schemaOf(from origin, name identifier) (s *schema, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	switch {
-	case len(data) >= sizeID && data[0] == magicID:
-		id := int32(binary.BigEndian.Uint32(data[1:]))
-		if id > 0 && r.byID[id] == nil {
-			err = r.fetchByID(id)
-		}
-		// Small numbers from a LongSerializer look like id 0.
-		if s, payload = choose(r.byID[id], topic), data[sizeID:]; s == nil && id > 0 {
-			return &schema{ID: id}, nil, cmp.Or(err, fmt.Errorf("no schema has the id %d", id))
-		}
-	case len(data) >= sizeGUID && data[0] == magicGUID:
-		guid := hex.EncodeToString(data[1:sizeGUID])
-		if r.byGUID[guid] == nil {
-			err = r.fetchByGUID(guid)
-		}
-		if s, payload = choose(r.byGUID[guid], topic), data[sizeGUID:]; s == nil && fromHeader {
-			return &schema{}, nil, cmp.Or(err, fmt.Errorf("no schema has the GUID %s", guid))
-		}
+	key := resolution{from.Part, name}
+	if s = r.resolved[key]; s != nil {
+		return s, nil
+	}
+	if r.remote == nil {
+		s = r.findInTopic(from.Part, name)
+	} else if name.isValid() {
+		s, err = r.findInAPI(from, name)
 	}
 	if s == nil {
-		return nil, nil, nil
+		return nil, cmp.Or[error](err, unknownSchemaError(name))
 	}
 	if err := r.compile(s); err != nil {
-		return s, nil, fmt.Errorf("schema %d cannot be used: %w", s.ID, err)
+		return s, fmt.Errorf("schema %d cannot be used: %w", s.ID, err)
 	}
-	return s, payload, nil
+	r.resolved[key] = s
+	return s, nil
 }

@@ -20,7 +20,7 @@ func expectGUID(t *testing.T, value, guid string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	expect(t, r.Decode("t", header, []byte{1}), "true")
+	expect(t, r.Decode(Values("t"), header, []byte{1}), "true")
 }
 
 // The classes of Confluent's registry 8.5 computed the GUIDs in this file.

@@ -25,45 +25,88 @@ type KeyLookup struct {
 	Stored [][]byte
 	// Subject is set if Stored covers only the schemas of this subject.
 	Subject string
+	// HasSchemas is true if the topic has a key subject, or a sample has a schema.
+	HasSchemas bool
 	// Err says why Stored cannot be listed. The search must then decode every key.
 	Err error
+
+	text      string
+	spellings []string // of text in JSON
 }
 
 // LookUpKey interprets text as JSON, as the content of a string, and as the value of the only field of a topic's key
-// schema.
+// schema. samples are some of the topic's keys; those without a schema are nil.
 //
-// It encodes these with all schemas, because a record can name any of them, for example after it was copied from
-// another topic. If that fails, it uses only those of the topic's key subject.
-func (r *Registry) LookUpKey(topic, text string) (k KeyLookup) {
+// It encodes these with all schemas of a registry's topic, because a record can name any of them, for example after it
+// was copied from another topic. If that fails, and with a REST API, it uses those of the topic's key subject, provided
+// that they cover the samples.
+func (r *Registry) LookUpKey(topic, text string, samples ...*Decoded) KeyLookup {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	subject, values := topic+"-key", jsonSpellings(text)
-	k.JSON, k.Err = slices.Clone(values), r.fetchAll()
-	var own []*schema
-	for _, s := range r.listed {
-		if s.Subject != subject {
+	subject := Keys(topic).subject()
+	own, err := r.versionsOf(Keys(topic))
+	k := KeyLookup{HasSchemas: len(own) > 0, Err: err, text: text, spellings: jsonSpellings(text)}
+	var others []*schema
+	for _, d := range samples {
+		if d == nil || d.MaybeBinary {
 			continue
 		}
-		if own = append(own, s); r.compile(s) != nil {
+		if k.HasSchemas = true; d.schema != nil && !slices.ContainsFunc(own, d.schema.equals) {
+			others = append(others, d.schema)
+		}
+	}
+	k.JSON = slices.Clone(k.spellings)
+	for _, s := range slices.Concat(own, others) {
+		if r.compile(s) != nil {
 			k.Err = fmt.Errorf("schema %d cannot be used", s.ID)
-		} else if name := s.codec.onlyField(); name != "" {
-			for _, value := range values {
-				k.JSON = append(k.JSON, "{"+quote(name)+":"+value+"}")
-			}
-			if message, ok := s.codec.(*protoSchema); ok && message.omitsOnlyField(text) {
-				k.JSON = append(k.JSON, "{}")
-			}
+		} else {
+			k.JSON = append(k.JSON, k.asOnlyField(s)...)
 		}
 	}
 	slices.Sort(k.JSON)
 	if k.JSON = slices.Compact(k.JSON); k.Err != nil {
 		return k
 	}
-	if k.Stored, k.Err = r.encodeKeys(r.listed, k.JSON); k.Err != nil && len(own) > 0 {
-		k.Subject = subject
-		k.Stored, k.Err = r.encodeKeys(own, k.JSON)
+	if r.remote == nil {
+		if k.Stored, k.Err = r.encodeKeys(r.listed, k.JSON); k.Err == nil || len(own) == 0 {
+			return k
+		}
 	}
+	if len(others) > 0 {
+		k.Err = fmt.Errorf("some keys have a schema that is not listed in the subject %s", subject)
+		return k
+	}
+	k.Subject = subject
+	k.Stored, k.Err = r.encodeKeys(own, k.JSON)
 	return k
+}
+
+// equals allows for a schema that was requested by its GUID, and so has no id.
+func (s *schema) equals(other *schema) bool {
+	return s.ID == other.ID && s.Schema == other.Schema || s.ID == 0 && s.guid() == other.guid()
+}
+
+// asOnlyField returns the decoded keys of a compiled schema whose only field has the wanted value.
+func (k *KeyLookup) asOnlyField(s *schema) (keys []string) {
+	name := s.codec.onlyField()
+	if name == "" {
+		return nil
+	}
+	for _, value := range k.spellings {
+		keys = append(keys, "{"+quote(name)+":"+value+"}")
+	}
+	if message, ok := s.codec.(*protoSchema); ok && message.omitsOnlyField(k.text) {
+		keys = append(keys, "{}")
+	}
+	return keys
+}
+
+// MatchesOnlyField reports whether a key has one field, with the wanted value. Unlike JSON, it covers the schemas that
+// the lookup did not know.
+func (k *KeyLookup) MatchesOnlyField(d *Decoded) bool {
+	contains := func(value string) bool { return bytes.Contains(d.JSON, []byte(value)) }
+	return d.schema != nil && (string(d.JSON) == "{}" || slices.ContainsFunc(k.spellings, contains)) &&
+		slices.Contains(k.asOnlyField(d.schema), string(d.JSON))
 }
 
 // jsonSpellings returns text itself if it is JSON, and text as a string with the escapes of the common JSON writers.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -15,7 +16,7 @@ func TestLookUpKeyFindsWhatConfluentSerializersWrite(t *testing.T) {
 	r, records := samples(t)
 	listed := 0
 	for _, s := range records {
-		d := r.Decode(s.Topic, s.Header, s.Value)
+		d := r.Decode(Values(s.Topic), s.Header, s.Value)
 		stored, err := r.encodeKeys(r.byID[d.SchemaID], []string{string(d.JSON)})
 		if err != nil {
 			continue
@@ -68,7 +69,7 @@ func TestLookUpKey(t *testing.T) {
 		r := registryOf(schema{ID: 1, Subject: "t-key", SchemaType: c.format, Schema: c.schema})
 		k, stored := r.LookUpKey("t", c.text), []byte(withID1+c.payload)
 		if (k.Err != nil) != (c.payload == scan) ||
-			k.Err == nil && !(k.has(stored) && slices.Contains(k.JSON, string(r.Decode("t", nil, stored).JSON))) {
+			k.Err == nil && !(k.has(stored) && slices.Contains(k.JSON, string(r.Decode(Values("t"), nil, stored).JSON))) {
 			t.Errorf("%q: got %q, %q, %v", c, k.JSON, k.Stored, k.Err)
 		}
 	}
@@ -105,25 +106,30 @@ func TestUnknownIDsCauseFewRequests(t *testing.T) {
 	requests := 0
 	r, err := Connect(func(path string, response any) error {
 		requests++
-		switch response := response.(type) {
-		case *schema:
-			if path != "/schemas/ids/2" { // registered after the list was read
-				return ErrNotFound
-			}
-			response.Schema = `"string"`
-		case *[]schema:
-			*response = []schema{{ID: 1, Schema: `"int"`}}
+		switch path, _, _ = strings.Cut(path, "?"); path {
+		case "/schemas/ids/1":
+			response.(*schema).Schema = `"int"`
+		case "/subjects/t-key/versions":
+			*response.(*[]int32) = []int32{1}
+		case "/subjects/t-key/versions/1":
+			*response.(*schema) = schema{ID: 2, Schema: `"string"`}
+		default:
+			return ErrNotFound
 		}
 		return nil
-	})
+	}, func(text string) { t.Error(text) })
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i := range 5000 {
-		expect(t, r.Decode("t", nil, []byte{0, 1, 0, byte(i >> 8), byte(i)}), "no schema has the id")
+		want := "no schema has the id"
+		if i >= maxMisses {
+			want = "was not requested"
+		}
+		expect(t, r.Decode(Keys("t"), nil, []byte{0, 0, 1, byte(i >> 8), byte(i)}), want)
 	}
-	expect(t, r.Decode("t", nil, []byte{0, 0, 0, 0, 2, 2, 'x'}), `"x"`)
-	if expect(t, r.Decode("t", nil, []byte(withID1+"\x22")), "17"); requests > 2*maxMisses {
+	expect(t, r.Decode(Keys("t"), nil, []byte{0, 0, 0, 0, 2, 2, 'x'}), `"x"`)
+	if expect(t, r.Decode(Values("t"), nil, []byte(withID1+"\x22")), "17"); requests > 2*maxMisses+4 {
 		t.Errorf("%d requests", requests)
 	}
 }

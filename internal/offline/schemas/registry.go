@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"time"
 )
 
 // Topic is the default name of the topic in which a schema registry stores its schemas.
@@ -25,8 +26,18 @@ type Registry struct {
 	byID      map[int32][]*schema  // several subjects can share an id, and each context counts its own ids
 	byGUID    map[string][]*schema // in hex, without dashes
 	byVersion map[version]*schema
-	listed    []*schema // all but those that were requested one by one
-	remote    *remote   // nil if the schemas come from a topic
+	bySubject map[string][]*schema   // without the context; only for a topic
+	listed    []*schema              // all schemas of a topic
+	resolved  map[resolution]*schema // compiled schemas that records have referred to
+
+	readTopic ReadFunc // may be nil
+	stale     bool     // the topic may have grown since readTopic was called
+	remote    *remote  // nil if the schemas come from a topic
+}
+
+type resolution struct {
+	Part
+	identifier
 }
 
 type version struct {
@@ -56,18 +67,47 @@ type reference struct {
 	target        *schema
 }
 
+// A ReadFunc passes on the records of a registry's topic that it has not passed on before. apply is like
+// [Registry.Apply].
+type ReadFunc func(apply func(key, value []byte) bool)
+
+// Follow makes the registry call read when it needs a schema that may have been registered since; see
+// [Registry.Expire].
+func (r *Registry) Follow(read ReadFunc) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.readTopic = read
+}
+
+// Expire announces records that may be newer than what the registry knows. It does no I/O. r may be nil.
+func (r *Registry) Expire(now time.Time) {
+	if r == nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.stale = r.readTopic != nil; r.remote != nil {
+		r.remote.expire(now)
+	}
+}
+
 // Apply takes the next record of the registry's topic and reports whether it held a schema. Deleted schemas stay
 // known, because old records may still use them.
 func (r *Registry) Apply(key, value []byte) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.apply(key, value)
+}
+
+func (r *Registry) apply(key, value []byte) bool {
 	var k struct{ KeyType string }
 	s := new(schema)
 	if json.Unmarshal(key, &k) != nil || k.KeyType != "SCHEMA" || json.Unmarshal(value, s) != nil || s.Schema == "" {
 		return false
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
 	r.add(s)
-	r.listed = append(r.listed, s)
+	r.listed, r.bySubject[s.Subject] = append(r.listed, s), append(r.bySubject[s.Subject], s)
+	clear(r.resolved) // the new schema may be a better choice
 	return true
 }
 
@@ -76,6 +116,7 @@ func (r *Registry) add(s *schema) {
 	s.context, s.Subject = splitSubject(s.Subject, "")
 	if r.byID == nil {
 		r.byID, r.byGUID, r.byVersion = map[int32][]*schema{}, map[string][]*schema{}, map[version]*schema{}
+		r.bySubject, r.resolved = map[string][]*schema{}, map[resolution]*schema{}
 	}
 	r.link(s) // resolve now, because a permanently deleted subject restarts at version 1
 	r.byID[s.ID] = append(r.byID[s.ID], s)
@@ -97,6 +138,13 @@ func splitSubject(name, current string) (context, subject string) {
 	return current, name
 }
 
+func qualifySubject(context, subject string) string {
+	if context == "" {
+		return subject
+	}
+	return ":." + context + ":" + subject
+}
+
 // link resolves the references that are still unresolved. After compaction, a schema can precede those that it refers
 // to.
 func (r *Registry) link(s *schema) {
@@ -106,13 +154,37 @@ func (r *Registry) link(s *schema) {
 	}
 }
 
-// choose picks among the schemas with one id or GUID: the topic's own subjects, then the default context, then the
-// newest.
-func choose(all []*schema, topic string) (best *schema) {
+// hasSubject reports whether the default subject of a part is known to exist.
+func (r *Registry) hasSubject(p Part) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.remote != nil {
+		return len(r.remote.list(p.subject()).versions) > 0 || r.remote.contexts[p] != ""
+	}
+	return len(r.bySubject[p.subject()]) > 0
+}
+
+// findInTopic reads the rest of the topic even for a known id, because another context may have reused it.
+func (r *Registry) findInTopic(p Part, name identifier) *schema {
+	if r.stale && name.isValid() {
+		r.stale = false
+		r.readTopic(r.apply)
+	}
+	if name.guid != "" {
+		return choose(r.byGUID[name.guid], p)
+	}
+	return choose(r.byID[name.id], p)
+}
+
+// choose picks among the schemas with one id or GUID: the part's own subject, then another subject of the topic, as in
+// TopicRecordNameStrategy, then the default context, then the newest.
+func choose(all []*schema, p Part) (best *schema) {
 	bestRank := 0
 	for _, s := range all {
 		rank := 0
-		if rest, ok := strings.CutPrefix(s.Subject, topic); ok && (rest == "-key" || rest == "-value") {
+		if rest, ok := strings.CutPrefix(s.Subject, p.topic+"-"); ok && rest == p.Name() {
+			rank = 4
+		} else if ok && !strings.Contains(rest, "-") {
 			rank = 2
 		}
 		if s.context == "" {
@@ -134,7 +206,7 @@ func (r *Registry) sources(texts []string, s *schema, seen map[*schema]bool) (_ 
 	r.link(s)
 	for _, ref := range s.References {
 		if ref.target == nil {
-			if ref.target, err = r.fetchReference(ref); err != nil {
+			if ref.target, err = r.fetchReference(s, ref); err != nil {
 				return nil, err
 			}
 		}

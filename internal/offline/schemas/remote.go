@@ -4,15 +4,16 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"strconv"
-
-	"golang.org/x/sync/errgroup"
+	"strings"
+	"sync"
+	"time"
 )
 
-// A GetFunc requests a path of a registry's REST API, and decodes the JSON response. It must be safe for concurrent
-// use.
+// A GetFunc requests a path of a registry's REST API, and decodes the JSON response.
 type GetFunc func(path string, response any) error
 
 // The errors of a [GetFunc] that concern only one request. After any other, a Registry requests no further schemas.
@@ -21,30 +22,41 @@ var (
 	ErrForbidden = errors.New("access denied")
 )
 
-const (
-	// maxMisses limits the requests for binary data that only looks like the wire format. The list of all schemas then
-	// replaces them.
-	maxMisses = 100
-	// maxNewerIDs is how many ids after that list are still requested, because they may have been registered since.
-	maxNewerIDs = 1000
-	// pageSchemas is the default limit of Confluent's registry.
-	pageSchemas      = 1000
-	parallelRequests = 8
-)
+// These limit the ids that are requested in vain for one origin, because binary data can resemble any number of ids.
+const maxMisses, maxBinaryMisses = 100, 10
+
+// minMissAge is how long a schema or subject counts as missing before it may be requested again.
+const minMissAge = time.Second
+
+// origin is the kind of data that refers to a schema. Binary keys therefore cannot use up the requests for other data.
+type origin struct {
+	Part
+	looksEncoded bool
+}
 
 // remote is the state of a Registry that reads a REST API. Registry.mu guards it.
 type remote struct {
-	get     GetFunc
-	found   map[string]*schema // by path
-	missed  map[string]error   // by path; nil if the schema does not exist
-	listed  bool
-	lastID  int32 // the highest id in the list
-	listErr error
-	err     error
+	get      GetFunc
+	found    map[string]*schema // by path
+	missed   map[string]error   // by path; nil if the schema does not exist
+	misses   map[origin]map[identifier]error
+	listings map[string]listing // by subject
+	contexts map[Part]string    // where the registry has found a part's subject
+	expired  time.Time
+	err      error
+
+	hasContexts    func() bool
+	warnOfContexts func()
 }
 
-// Connect returns a Registry that requests each schema on its first use. It fails unless get reaches a registry.
-func Connect(get GetFunc) (*Registry, error) {
+type listing struct {
+	versions []int32 // empty if the subject does not exist or is forbidden
+	err      error
+}
+
+// Connect returns a Registry that requests each schema on its first use. It fails unless get reaches a registry. warn
+// is called at most once, on a goroutine that decodes.
+func Connect(get GetFunc, warn func(string)) (*Registry, error) {
 	// A user may be allowed only one of these requests.
 	var first schema
 	if err := get("/schemas/ids/1", &first); err != nil && !concernsOneRequest(err) {
@@ -57,7 +69,23 @@ func Connect(get GetFunc) (*Registry, error) {
 			return nil, err
 		}
 	}
-	return &Registry{remote: &remote{get: get, found: map[string]*schema{}, missed: map[string]error{}}}, nil
+	return &Registry{remote: newRemote(get, warn)}, nil
+}
+
+func newRemote(get GetFunc, warn func(string)) *remote {
+	m := &remote{get: get, found: map[string]*schema{}, missed: map[string]error{},
+		misses: map[origin]map[identifier]error{}, listings: map[string]listing{}, contexts: map[Part]string{}}
+	m.hasContexts = sync.OnceValue(func() bool {
+		var names []string
+		return get("/contexts", &names) == nil && slices.ContainsFunc(names, func(name string) bool { return name != "." })
+	})
+	m.warnOfContexts = sync.OnceFunc(func() {
+		if m.hasContexts() {
+			warn("schemas outside the subjects TOPIC-key and TOPIC-value come from the registry's default context; to " +
+				"select another, end its URL with /contexts/.NAME")
+		}
+	})
+	return m
 }
 
 func concernsOneRequest(err error) bool {
@@ -74,26 +102,99 @@ func (r *Registry) Err() error {
 	return r.remote.err
 }
 
-func (r *Registry) fetchByID(id int32) error {
-	return r.fetchForRecord(fmt.Sprint("/schemas/ids/", id), schema{ID: id})
+func (m *remote) exhausted(from origin) bool {
+	n := len(m.misses[from])
+	return n >= maxMisses || n >= maxBinaryMisses && !from.looksEncoded
 }
 
-func (r *Registry) fetchByGUID(g string) error {
-	return r.fetchForRecord("/schemas/guids/"+g[:8]+"-"+g[8:12]+"-"+g[12:16]+"-"+g[16:20]+"-"+g[20:], schema{GUID: g})
-}
-
-func (r *Registry) fetchForRecord(path string, known schema) error {
-	if m := r.remote; m != nil && len(m.missed) >= maxMisses {
-		if err := r.fetchAll(); known.ID <= m.lastID || known.ID-m.lastID > maxNewerIDs {
-			return err
-		}
+func (m *remote) expire(now time.Time) {
+	if now.Sub(m.expired) < minMissAge {
+		return
 	}
-	_, err := r.fetch(path, known)
-	return err
+	m.expired = now
+	clear(m.missed)
+	clear(m.listings)
+	maps.DeleteFunc(m.misses, func(from origin, _ map[identifier]error) bool { return !m.exhausted(from) })
 }
 
-func (r *Registry) fetchReference(ref reference) (*schema, error) {
-	return r.fetch(versionPath(ref.Subject, ref.Version), schema{Subject: ref.Subject, Version: ref.Version})
+var errManyMisses = errors.New("the schema was not requested, because too many others were unavailable")
+
+// findInAPI returns nil if the schema is unavailable. After too many misses, it searches only the part's subject.
+func (r *Registry) findInAPI(from origin, name identifier) (*schema, error) {
+	m := r.remote
+	reason, missed := m.misses[from][name]
+	switch {
+	case m.exhausted(from):
+		own, err := r.versionsOf(from.Part)
+		for _, s := range own {
+			if s.ID == name.id || slices.Contains(r.byGUID[name.guid], s) {
+				return s, nil
+			}
+		}
+		if !missed {
+			reason = cmp.Or(m.err, err, errManyMisses)
+		}
+		return nil, reason
+	case missed:
+		return nil, reason
+	}
+	s, err := r.fetchIdentified(from.Part, name)
+	if s == nil {
+		if m.misses[from] == nil {
+			m.misses[from] = map[identifier]error{}
+		}
+		m.misses[from][name] = err
+	} else if s.Subject == from.subject() {
+		m.contexts[from.Part] = s.context
+	} else if name.id > 0 && from.looksEncoded && s.Subject != "" && s.context == "" {
+		m.warnOfContexts()
+	}
+	return s, err
+}
+
+// fetchIdentified names the subject, as Confluent's deserializers do, so that the registry chooses the context.
+func (r *Registry) fetchIdentified(p Part, name identifier) (*schema, error) {
+	m := r.remote
+	if g := name.guid; g != "" {
+		if s := choose(r.byGUID[g], p); s != nil {
+			return s, nil
+		}
+		path := "/schemas/guids/" + g[:8] + "-" + g[8:12] + "-" + g[12:16] + "-" + g[16:20] + "-" + g[20:]
+		return r.fetch(path, schema{GUID: g}, func() string { return m.contextOfGUID(path + "/ids") })
+	}
+	path, query := fmt.Sprint("/schemas/ids/", name.id), "?subject="+url.QueryEscape(p.subject())
+	s, err := r.fetch(path+query, schema{ID: name.id}, func() string { return m.contextOfID(path + "/subjects" + query) })
+	// The schema may belong to another subject. But if a schema in a context is forbidden, the plain id would return an
+	// unrelated one from the default context.
+	if s == nil && (err == nil || errors.Is(err, ErrForbidden) && !m.hasContexts()) {
+		return r.fetch(path, schema{ID: name.id}, nil)
+	}
+	return s, err
+}
+
+// contextOfID assumes the default context if the registry lacks this request.
+func (m *remote) contextOfID(path string) (context string) {
+	var subjects []string
+	if m.get(path+"&deleted=true", &subjects) == nil && len(subjects) > 0 {
+		context, _ = splitSubject(subjects[0], "")
+	}
+	return context
+}
+
+// contextOfGUID is like contextOfID.
+func (m *remote) contextOfGUID(path string) string {
+	var ids []struct{ Context string }
+	if m.get(path, &ids) != nil || len(ids) == 0 {
+		return ""
+	}
+	return strings.TrimPrefix(strings.Trim(ids[0].Context, ":"), ".")
+}
+
+func (r *Registry) fetchReference(from *schema, ref reference) (*schema, error) {
+	if !strings.HasPrefix(ref.Subject, ":.") {
+		ref.Subject = qualifySubject(from.context, ref.Subject)
+	}
+	return r.fetchVersion(ref.Subject, ref.Version)
 }
 
 func versionsPath(subject string) string { return "/subjects/" + url.PathEscape(subject) + "/versions" }
@@ -101,13 +202,14 @@ func versionsPath(subject string) string { return "/subjects/" + url.PathEscape(
 // withDeleted is part of each request by subject, because old records may still use a deleted schema.
 const withDeleted = "?deleted=true"
 
-func versionPath(subject string, number int32) string {
-	return versionsPath(subject) + "/" + strconv.Itoa(int(number)) + withDeleted
+func (r *Registry) fetchVersion(subject string, number int32) (*schema, error) {
+	path := versionsPath(subject) + "/" + strconv.Itoa(int(number)) + withDeleted
+	return r.fetch(path, schema{Subject: subject, Version: number}, nil)
 }
 
 // fetch requests a schema once, and adds it. It returns nil if there is none. known has the fields that the response
-// may omit.
-func (r *Registry) fetch(path string, known schema) (*schema, error) {
+// may omit. context, which may be nil, is called if the response does not show which context its references are in.
+func (r *Registry) fetch(path string, known schema, context func() string) (*schema, error) {
 	m := r.remote
 	if m == nil {
 		return nil, nil
@@ -121,6 +223,9 @@ func (r *Registry) fetch(path string, known schema) (*schema, error) {
 	s := new(known)
 	switch err := m.getSchema(path, s); {
 	case err == nil:
+		if s.Subject == "" && len(s.References) > 0 && context != nil {
+			s.Subject = qualifySubject(context(), "")
+		}
 		m.found[path] = s
 		r.add(s)
 	case errors.Is(err, ErrNotFound):
@@ -141,77 +246,36 @@ func (m *remote) getSchema(path string, s *schema) error {
 	return err
 }
 
-// fetchAll adds all schemas of the REST API, once.
-func (r *Registry) fetchAll() error {
-	m := r.remote
-	if m == nil {
-		return nil
+func (m *remote) list(subject string) listing {
+	l, listed := m.listings[subject]
+	if listed {
+		return l
 	}
-	if m.listed {
-		return m.listErr
+	if l.err = m.err; l.err == nil {
+		if err := m.get(versionsPath(subject)+withDeleted, &l.versions); !concernsOneRequest(err) {
+			l.err = err
+		}
 	}
-	all, err := m.listPages()
-	if concernsOneRequest(err) { // not every registry has that request
-		all, err = m.listSubjects()
-	}
-	if m.listed = true; err != nil {
-		m.listErr = fmt.Errorf("the schemas cannot be listed: %w", err)
-		return m.listErr
-	}
-	for i := range all {
-		r.add(&all[i])
-		r.listed, m.lastID = append(r.listed, &all[i]), max(m.lastID, all[i].ID)
-	}
-	return nil
+	m.listings[subject] = l
+	return l
 }
 
-// listPages continues until a page has nothing new, because a registry may lower the limit or ignore the offset.
-func (m *remote) listPages() (all []schema, _ error) {
-	seen := map[version]bool{}
-	for offset, before := 0, -1; len(all) > before; {
-		var page []schema
-		if err := m.get(fmt.Sprintf("/schemas%s&offset=%d&limit=%d", withDeleted, offset, pageSchemas), &page); err != nil {
-			return nil, err
+// versionsOf returns the schemas of a part's default subject.
+func (r *Registry) versionsOf(p Part) (all []*schema, _ error) {
+	if r.remote == nil {
+		return r.bySubject[p.subject()], nil
+	}
+	subject := qualifySubject(r.remote.contexts[p], p.subject())
+	l := r.remote.list(subject)
+	for _, number := range l.versions {
+		if s, err := r.fetchVersion(subject, number); s != nil {
+			all = append(all, s)
+		} else {
+			l.err = cmp.Or(l.err, err, ErrNotFound)
 		}
-		offset, before = offset+len(page), len(all)
-		for _, s := range page {
-			if v := (version{subject: s.Subject, number: s.Version}); !seen[v] {
-				seen[v], all = true, append(all, s)
-			}
-		}
+	}
+	if l.err != nil {
+		return all, fmt.Errorf("the schemas of %s cannot be listed: %w", subject, l.err)
 	}
 	return all, nil
-}
-
-func (m *remote) listSubjects() ([]schema, error) {
-	var subjects []string
-	if err := m.get("/subjects"+withDeleted, &subjects); err != nil {
-		return nil, err
-	}
-	var all []schema
-	for some := range slices.Chunk(subjects, parallelRequests) {
-		var group errgroup.Group
-		versions := make([][]schema, len(some))
-		for i, subject := range some {
-			group.Go(func() (err error) {
-				versions[i], err = m.listVersions(subject)
-				return err
-			})
-		}
-		if err := group.Wait(); err != nil {
-			return nil, err
-		}
-		all = append(all, slices.Concat(versions...)...)
-	}
-	return all, nil
-}
-
-func (m *remote) listVersions(subject string) ([]schema, error) {
-	var numbers []int32
-	err := m.get(versionsPath(subject)+withDeleted, &numbers)
-	all := make([]schema, len(numbers))
-	for i := 0; i < len(all) && err == nil; i++ {
-		err = m.getSchema(versionPath(subject, numbers[i]), &all[i])
-	}
-	return all, err
 }

@@ -50,7 +50,7 @@ func exactly(t *testing.T, text []byte) (v any) {
 func TestRecordsOfConfluentSerializers(t *testing.T) {
 	r, records := samples(t)
 	for _, s := range records {
-		d := r.Decode(s.Topic, s.Header, s.Value)
+		d := r.Decode(Values(s.Topic), s.Header, s.Value)
 		if d == nil || d.Error != "" {
 			t.Errorf("%s %x: %+v", s.Topic, s.Value, d)
 		} else if !reflect.DeepEqual(exactly(t, d.JSON), exactly(t, s.Want)) {
@@ -116,7 +116,7 @@ func TestEdgeCases(t *testing.T) {
 }
 
 func decodeWith(format, text, data string) *Decoded {
-	return registryOf(schema{ID: 1, SchemaType: format, Schema: text}).Decode("t", nil, []byte(withID1+data))
+	return registryOf(schema{ID: 1, SchemaType: format, Schema: text}).Decode(Values("t"), nil, []byte(withID1+data))
 }
 
 func TestFormsOfProtoFiles(t *testing.T) {
@@ -193,7 +193,7 @@ func TestAvroLogicalBytes(t *testing.T) {
 
 func TestOtherDataIsLeftAlone(t *testing.T) {
 	for _, data := range [][]byte{nil, {}, {0, 0, 0, 1}, {7: 42}, {0: 1, 20: 0}, []byte("plain text")} {
-		if d := new(Registry).Decode("t", nil, data); d != nil {
+		if d := new(Registry).Decode(Values("t"), nil, data); d != nil {
 			t.Errorf("%q: %+v", data, d)
 		}
 	}
@@ -201,20 +201,20 @@ func TestOtherDataIsLeftAlone(t *testing.T) {
 
 func TestChoiceOfSchema(t *testing.T) {
 	data := []byte(withID1 + "\x00")
-	expect(t, registryOf().Decode("t", nil, data), "no schema has the id 1")
+	expect(t, registryOf().Decode(Values("t"), nil, data), "no schema has the id 1")
 
 	r := registryOf(schema{ID: 1, Subject: "a-value", Schema: `"boolean"`},
 		schema{ID: 1, Subject: ":.other:b-value", Schema: `"string"`})
 	r.Apply([]byte(`{"keytype":"SCHEMA","subject":"a-value","version":0}`), nil)
-	expect(t, r.Decode("b", nil, data), `""`)
-	expect(t, r.Decode("c", nil, data), "false")
+	expect(t, r.Decode(Values("b"), nil, data), `""`)
+	expect(t, r.Decode(Values("c"), nil, data), "false")
 
 	user := schema{ID: 1, Schema: `"E"`, References: []reference{{Subject: "e", Version: 1}}}
 	enum := func(id int32, symbol string) schema {
 		return schema{ID: id, Subject: "e", Version: 1, Schema: `{"type":"enum","name":"E","symbols":["` + symbol + `"]}`}
 	}
-	expect(t, registryOf(user).Decode("t", nil, data), `version 1 of the subject "e", which is missing`)
-	expect(t, registryOf(enum(2, "OLD"), user, enum(3, "RECREATED")).Decode("t", nil, data), `"OLD"`)
+	expect(t, registryOf(user).Decode(Values("t"), nil, data), `version 1 of the subject "e", which is missing`)
+	expect(t, registryOf(enum(2, "OLD"), user, enum(3, "RECREATED")).Decode(Values("t"), nil, data), `"OLD"`)
 }
 
 func checkResult(t *testing.T, d *Decoded) {
@@ -238,5 +238,5 @@ func FuzzDecode(f *testing.F) {
 	for _, s := range records {
 		f.Add(s.Header, s.Value)
 	}
-	f.Fuzz(func(t *testing.T, header, data []byte) { checkResult(t, r.Decode("t", header, data)) })
+	f.Fuzz(func(t *testing.T, header, data []byte) { checkResult(t, r.Decode(Values("t"), header, data)) })
 }

@@ -29,6 +29,7 @@ const (
 	Gap             OmissionReason = "gap"
 	Corrupt         OmissionReason = "corrupt"
 	Compacted       OmissionReason = "compacted"
+	Undecoded       OmissionReason = "undecoded"
 	MaxLateness     OmissionReason = "max-lateness"
 	OpenTransaction OmissionReason = "open-transaction"
 )
@@ -42,6 +43,8 @@ type Omission struct {
 	StartOffset int64  `json:"startOffset"`
 	EndOffset   int64  `json:"endOffset"`
 	What        string `json:"what"`
+	// Records is the number of omitted records among these offsets. It is set only for [Undecoded].
+	Records int64 `json:"records,omitempty"`
 
 	// Dir is the directory that lacks the offsets, or "" if whole partitions are omitted.
 	Dir string `json:"-"`
