@@ -36,6 +36,7 @@ func (p *partition) prepare() {
 		return
 	}
 	p.copy = p.pass.writer.Copy(p.name)
+	p.copy.ExpectPointFrom(p.firstEnd)
 	state, err := p.copy.State()
 	continues := false
 	if err == nil {

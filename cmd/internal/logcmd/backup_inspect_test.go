@@ -100,13 +100,16 @@ func TestLogToolsReadABackup(t *testing.T) {
 			must.Succeed(t, err)
 			must.Succeed(t, c.Append(data))
 		}
-		must.Succeed(t, w.Close())
 		expectOnBackup(t, "log ls", dir, 0, topic)
+		end := must.Value(c.State()).Next
+		must.Succeed(t, w.Add(&backup.Point{Topics: []*backup.Topic{{Name: topic, ID: kafka.UUID{1},
+			Partitions: []*backup.Partition{{End: end, PlainEnd: end}}}}}), w.Close())
 		expectOnBackup(t, "log verify", dir, 0, "this is a backup")
 		address := brokertest.StartReadOnly(t, dir).Addresses()[0]
 		for _, command := range []string{"log cat --isolation read_committed", "log find --time 2001-01-01"} {
 			want := expectOnBackup(t, command, source, 0)
 			expectOnBackup(t, command, dir, 0, want)
+			expectOnBackup(t, command+" --point 1", dir, 0, want)
 			expectOnBackup(t, command+" --topic "+topic+" --bootstrap-server", address, 0, want)
 		}
 	}

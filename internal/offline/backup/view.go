@@ -65,6 +65,7 @@ func (d Dir) View(point int) (*View, error) {
 	if point == 0 {
 		v.addOtherCopies(at)
 	} else {
+		v.files.add(checkpoint.CleanShutdownFile, nil) // without it, readers would doubt the log start offsets
 		err = v.files.write(checkpoint.LogStartOffsetFile, func(fsys vfs.FS, name string) error {
 			return checkpoint.WriteOffsets(fsys, name, starts)
 		})

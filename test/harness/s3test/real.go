@@ -33,7 +33,7 @@ func Rclone(t testing.TB, root string) *Server {
 		t.Fatal(err)
 	}
 	addr := fmt.Sprintf("127.0.0.1:%d", proc.FreePorts(t, 1)[0])
-	proc.Start(t, "rclone", program(t, "rclone"), "serve", "s3", root, "--addr", addr,
+	proc.Start(t, "rclone", Program(t, "rclone"), "serve", "s3", root, "--addr", addr,
 		"--auth-key", AccessKey+","+SecretKey, "--dir-cache-time", rcloneCacheTime.String(), "--etag-hash", "",
 		"--config", os.DevNull,
 	).WaitListening(t, addr)
@@ -47,7 +47,7 @@ func Rclone(t testing.TB, root string) *Server {
 // Seaweed starts SeaweedFS, which is stricter than rclone and takes some seconds to start.
 func Seaweed(t testing.TB) *Server {
 	t.Helper()
-	args := []string{"AWS_ACCESS_KEY_ID=" + AccessKey, "AWS_SECRET_ACCESS_KEY=" + SecretKey, program(t, "weed"), "server",
+	args := []string{"AWS_ACCESS_KEY_ID=" + AccessKey, "AWS_SECRET_ACCESS_KEY=" + SecretKey, Program(t, "weed"), "server",
 		"-dir=" + t.TempDir(), "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false",
 		"-master.volumeSizeLimitMB=256", "-volume.preStopSeconds=0", "-s3", "-s3.port.iceberg=0"}
 	ports := proc.FreePorts(t, 8)
@@ -65,8 +65,8 @@ func Seaweed(t testing.TB) *Server {
 	return serve(t, proxy(t, addr))
 }
 
-// program finds a server on PATH, or where .ci/install puts it.
-func program(t testing.TB, name string) string {
+// Program finds a server on PATH, or where .ci/install puts it.
+func Program(t testing.TB, name string) string {
 	t.Helper()
 	cache, _ := os.UserCacheDir() // without one, only PATH and the variable count
 	folder := cmp.Or(os.Getenv("TIDEMARK_S3_SERVERS"), filepath.Join(cache, "tidemark-s3"))
