@@ -11,6 +11,15 @@ import (
 // transaction index stay correct. An empty batch must not raise largest, the segment's maximum timestamp so far,
 // because timestamp lookups and retention would still see the removed record.
 func RemoveRecords(entry []byte, largest int64, matches func(*record.Record) bool) ([]byte, error) {
+	return rebuild(entry, largest, true, matches)
+}
+
+// ClearDeleteHorizon returns a batch as it was before compaction stored a delete horizon in its base timestamp.
+func ClearDeleteHorizon(batch record.Batch) ([]byte, error) {
+	return rebuild(batch, batch.MaxTimestamp(), false, func(*record.Record) bool { return false })
+}
+
+func rebuild(entry []byte, largest int64, keepHorizon bool, remove func(*record.Record) bool) ([]byte, error) {
 	it, err := record.NewIterator(entry, record.IterOptions{})
 	if err != nil {
 		return nil, err
@@ -20,7 +29,7 @@ func RemoveRecords(entry []byte, largest int64, matches func(*record.Record) boo
 	var b *record.Builder
 	for it.Next() {
 		r := it.Record()
-		if matches(r) {
+		if remove(r) {
 			continue
 		}
 		if b == nil {
@@ -28,7 +37,8 @@ func RemoveRecords(entry []byte, largest int64, matches func(*record.Record) boo
 				BaseOffset: min(h.BaseOffset, r.Offset), // a message of magic 0 or 1 stores only its last offset
 				Codec:      h.Codec(), TimestampType: h.TimestampType(), AppendTime: h.MaxTimestamp, LeaderEpoch: h.LeaderEpoch,
 				ProducerID: h.ProducerID, ProducerEpoch: h.ProducerEpoch, BaseSequence: h.BaseSequence,
-				Transactional: h.IsTransactional(), HasDeleteHorizon: h.HasDeleteHorizon(), DeleteHorizon: h.BaseTimestamp,
+				Transactional: h.IsTransactional(), Control: h.IsControl(),
+				HasDeleteHorizon: keepHorizon && h.HasDeleteHorizon(), DeleteHorizon: h.BaseTimestamp,
 			})
 		}
 		if err := b.AppendAt(r.Offset, r.Timestamp, r.Key, r.Value, r.Headers); err != nil {

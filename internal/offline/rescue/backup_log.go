@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/coordinators/share/sharestate"
 	"tidemark/internal/human"
 	"tidemark/internal/offline/backup"
+	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/record"
@@ -136,6 +137,10 @@ func (r *backupRestore) writeLog(t *backupTopic, l *backupLog) (err error) {
 		}
 		err := l.Read(func(batches []byte) error {
 			r.advance(int64(len(batches)))
+			batches, err := clearDeleteHorizons(batches)
+			if err != nil {
+				return fmt.Errorf("%v: %w", l.Name, err)
+			}
 			return cmp.Or(r.ctx.Err(), log.Replicate(batches, math.MaxInt32, l.Start))
 		})
 		if err != nil {
@@ -146,6 +151,33 @@ func (r *backupRestore) writeLog(t *backupTopic, l *backupLog) (err error) {
 		r.home.setCheckpoints(to.key(), log, l.Start)
 		return err
 	})
+}
+
+// clearDeleteHorizons gives tombstones and markers a new delete.retention.ms. A horizon means that the records which
+// they cancel are gone, but an earlier run may have copied those. The first compaction would then remove both at once,
+// and a consumer that has just read such a record would keep it. Tombstones of magic 0 and 1 have no horizon, and
+// survive the first compaction of a log.
+func clearDeleteHorizons(batches []byte) ([]byte, error) {
+	var cleared []byte // replaces batches[:done]
+	done := 0
+	for pos := 0; pos < len(batches); {
+		h, batch, _, err := record.NextEntry(batches[pos:])
+		if err != nil {
+			return nil, err
+		}
+		if h.HasDeleteHorizon() {
+			rebuilt, err := rawlog.ClearDeleteHorizon(batch)
+			if err != nil {
+				return nil, err
+			}
+			cleared, done = append(append(cleared, batches[done:pos]...), rebuilt...), pos+len(batch)
+		}
+		pos += len(batch)
+	}
+	if done == 0 {
+		return batches, nil
+	}
+	return append(cleared, batches[done:]...), nil
 }
 
 // endOpenTransactions writes markers with the next producer epoch. Transaction version 2 requires that, and in version
