@@ -12,9 +12,9 @@ import (
 
 // rejectEmptyConnection keeps an unset shell variable, as in --bootstrap-server "$STAGING", from selecting the default
 // cluster in c or its subcommands.
-func rejectEmptyConnection(env *cli.Env, c *cobra.Command) {
+func rejectEmptyConnection(c *cobra.Command) {
 	for _, sub := range c.Commands() {
-		rejectEmptyConnection(env, sub)
+		rejectEmptyConnection(sub)
 	}
 	bootstrap, file := c.Flag("bootstrap-server"), c.Flag("command-config")
 	if os.Getenv(cli.ConfigVariable) == "" || bootstrap == nil || file == nil {
@@ -29,11 +29,8 @@ func rejectEmptyConnection(env *cli.Env, c *cobra.Command) {
 		if !empty || takesDirs && len(args) > 0 {
 			return checkArgs(c, args)
 		}
-		err := fmt.Errorf("--bootstrap-server or --command-config is empty; omit both to use %s", cli.ConfigVariable)
-		if takesDirs || c.Parent().Name() == "backup" { // these commands reserve status 1 for findings
-			env.Advise("%v", err)
-			return &cli.Exit{Code: 2}
-		}
-		return err
+		// Some commands reserve status 1 for findings, and exit with 2 after an invalid flag.
+		return c.FlagErrorFunc()(c,
+			fmt.Errorf("--bootstrap-server or --command-config is empty; omit both to use %s", cli.ConfigVariable))
 	}
 }

@@ -74,7 +74,7 @@ func dispatch(ctx context.Context, env *cli.Env, args []string) int {
 	}
 	root := rootCommand(env)
 	warnOfRepeatedFlags(env, root)
-	rejectEmptyConnection(env, root)
+	rejectEmptyConnection(root)
 	root.SetArgs(args[1:])
 	cmd, err := root.ExecuteContextC(ctx)
 	return exitStatus(env, logLastError(env, cmd, args[1:], err))
