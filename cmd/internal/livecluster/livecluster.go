@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -77,7 +78,7 @@ func (s Source) Read(ctx context.Context) (c *verifybucket.Cluster, err error) {
 }
 
 func (s Source) readConfigs(ctx context.Context, c *verifybucket.Cluster, topics []kmsg.MetadataResponseTopic) error {
-	request, byName := kmsg.NewPtrDescribeConfigsRequest(), map[string]*verifybucket.Topic{}
+	byName := map[string]*verifybucket.Topic{}
 	for _, t := range topics {
 		name := cli.OrNull(t.Topic)
 		if err := failure(name, t.ErrorCode); err != nil {
@@ -86,17 +87,17 @@ func (s Source) readConfigs(ctx context.Context, c *verifybucket.Cluster, topics
 		byName[name] = &verifybucket.Topic{Name: name, RetentionMs: -1, Logs: map[int32]state.Log{},
 			LeaderEpochs: map[int32]int32{}}
 		c.Topics[t.TopicID] = byName[name]
-		request.Resources = append(request.Resources, kmsg.DescribeConfigsRequestResource{ResourceName: name,
-			ResourceType: kmsg.ConfigResourceTypeTopic, ConfigNames: []string{"remote.storage.enable", "retention.ms"}})
 	}
-	if len(topics) == 0 {
-		return nil
+	var resources []kmsg.DescribeConfigsResponseResource
+	for _, request := range cli.DescribeConfigsRequests(kmsg.ConfigResourceTypeTopic, slices.Sorted(maps.Keys(byName)),
+		[]string{"remote.storage.enable", "retention.ms"}) {
+		response, err := cli.Send[*kmsg.DescribeConfigsResponse](ctx, s.Admin, "describeConfigs", request)
+		if err != nil {
+			return err
+		}
+		resources = append(resources, response.Resources...)
 	}
-	response, err := cli.Send[*kmsg.DescribeConfigsResponse](ctx, s.Admin, "describeConfigs", request)
-	if err != nil {
-		return err
-	}
-	for _, r := range response.Resources {
+	for _, r := range resources {
 		if err := failure("the configs of "+r.ResourceName, r.ErrorCode); err != nil {
 			return err
 		}
