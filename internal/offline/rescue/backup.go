@@ -113,7 +113,10 @@ func (r *backupRestore) selectTopics() (err error) {
 		names = append(names, t.Name)
 	}
 	if r.Select != nil {
-		names, err = r.Select(names)
+		if names, err = r.Select(names); err != nil && r.point.Unavailable() != nil {
+			return fmt.Errorf("%w; restore point %d omits the unavailable topics %s", err, r.point.Number,
+				shortList(r.point.Unavailable()))
+		}
 	}
 	slices.Sort(names)
 	for _, t := range r.point.Topics {
@@ -138,6 +141,11 @@ func (r *backupRestore) examineLogs() error {
 			r.warn("omitted", "%s", o.What)
 		} else {
 			r.warnIncomplete("omitted", "%s", o.What)
+		}
+	}
+	if r.point.Unavailable() != nil {
+		if n := r.From.LastWithAllTopics(r.point.Number); n > 0 {
+			r.warn("omitted", "to restore the last earlier point that has all topics, pass --point %d", n)
 		}
 	}
 	add, end := r.Progress("verify", node.SizeBytes)
