@@ -139,16 +139,18 @@ func (s clusterState) hasPartition(matches func(kafka.TopicPartition) bool) bool
 }
 
 // checkVisible finds the topics that Metadata silently omits because the user has no permission for them.
-func (a admin) checkVisible(isMissing func(kafka.TopicPartition) bool) error {
-	stored, err := a.storedTopics()
-	request := new(kmsg.MetadataRequest)
-	for name := range stored {
+func (a admin) checkVisible(stored logSizes, isMissing func(kafka.TopicPartition) bool) error {
+	request, names := new(kmsg.MetadataRequest), map[string]bool{}
+	for tp := range stored {
+		names[tp.Topic] = true
+	}
+	for name := range names {
 		if isMissing(kafka.TopicPartition{Topic: name}) {
 			request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 		}
 	}
-	if err != nil || len(request.Topics) == 0 {
-		return err
+	if len(request.Topics) == 0 {
+		return nil
 	}
 	response, err := send[*kmsg.MetadataResponse](a, anyBroker, request)
 	if err != nil {
@@ -167,10 +169,12 @@ func (a admin) checkVisible(isMissing func(kafka.TopicPartition) bool) error {
 	return nil
 }
 
-// storedTopics lists the topics in the log directories of all brokers.
-func (a admin) storedTopics() (map[string]bool, error) {
+// logSizes has the size of the largest replica of each partition in the log directories of all brokers.
+type logSizes map[kafka.TopicPartition]int64
+
+func (a admin) logSizes() (logSizes, error) {
 	ids, err := a.brokers()
-	topics := map[string]bool{}
+	sizes := logSizes{}
 	for _, id := range ids {
 		response, err := send[*kmsg.DescribeLogDirsResponse](a, id, kmsg.NewPtrDescribeLogDirsRequest())
 		if err != nil {
@@ -184,11 +188,14 @@ func (a admin) storedTopics() (map[string]bool, error) {
 		}
 		for _, dir := range response.Dirs {
 			for _, t := range dir.Topics {
-				topics[t.Topic] = true
+				for _, p := range t.Partitions {
+					tp := kafka.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+					sizes[tp] = max(sizes[tp], p.Size)
+				}
 			}
 		}
 	}
-	return topics, err
+	return sizes, err
 }
 
 // Before firstLogDirsErrorVersion, a broker denies DescribeLogDirs with an empty response.

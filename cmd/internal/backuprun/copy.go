@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"tidemark/cmd/internal/clusterlog"
-	"tidemark/internal/kafka"
 	"tidemark/internal/offline/backup"
 	"tidemark/internal/offline/backup/cut"
 	"tidemark/record"
@@ -14,9 +13,10 @@ import (
 // partition brings one copy up to date. If the copy cannot be continued, for whatever reason, it starts a new one.
 type partition struct {
 	*sourceLog
-	pass    *pass
-	topic   *topic
-	history cut.Log // the sampler adds the observations
+	pass     *pass
+	topic    *topic
+	history  cut.Log        // the sampler adds the observations
+	affected affectedTopics // nil if unknown
 
 	// These fields belong to the goroutine that copies.
 	copy        *backup.Copy // nil until it is prepared
@@ -42,57 +42,24 @@ func (p *partition) prepare() {
 	if err == nil {
 		continues, err = p.continues(state)
 	}
-	switch {
+	switch deleted, ok := errors.AsType[*clusterlog.DeletedError](err); {
+	case ok:
+		p.skipDeleted(deleted)
 	case err != nil:
 		p.err = err
-	case continues: // a new leader may not know the latest log start offset yet
-		p.start, p.next = max(p.start, state.First), state.Next
+	case continues:
+		p.next = state.Next
 	default:
 		p.next = p.start
 		p.mustRestart = true
 	}
 }
 
-func (p *partition) continues(s backup.State) (bool, error) {
-	switch {
-	case !s.Exists, s.TopicID != p.topic.ID:
-		return false, nil
-	case p.start >= s.Next && p.start > s.First: // all its records were deleted, and should expire in the backup too
-		return false, nil
-	case p.topic.compacted && s.InPoint && s.Next > s.First && s.Created.Before(p.pass.keptSince()):
-		return false, nil // so should the records that compaction has removed
-	case p.topic.compacted && !s.InPoint && !p.isRecent(s) && s.Created.Before(p.pass.began):
-		return false, nil // an earlier run may have been killed before isUnchanged
-	}
-	same, err := p.hasSameHistory(s)
-	if err == nil && !same {
-		p.pass.note("%v is copied again, because the cluster no longer has the end of its copy", p.name)
-	}
-	return same, err
-}
-
-// hasSameHistory detects a truncation. Without topic ids or leader epochs, that takes a fetch of the last batch.
-func (p *partition) hasSameHistory(s backup.State) (same bool, err error) {
-	switch {
-	case s.Next > p.source.Info().End:
-		return false, nil
-	case s.BatchEnd <= p.start:
-		return true, nil
-	case s.TopicID != kafka.ZeroUUID && s.Epoch >= 0:
-		same, err = p.source.HasEpochUpTo(s.Epoch, s.BatchEnd)
-		return same, clusterError(err)
-	}
-	err = p.pass.read(p.sourceLog, s.BatchEnd-1, s.BatchEnd, func(batches []byte) error {
-		h, err := record.ParseHeader(batches)
-		same = h.NextOffset() == s.BatchEnd && h.CRC == s.LastCRC
-		return err
-	})
-	return same, err
-}
+func (p *partition) isBehind(end int64) bool { return p.err == nil && (p.mustRestart || p.next < end) }
 
 // copyUpTo copies the batches below a high watermark.
 func (p *partition) copyUpTo(end int64, progress func(offsets int64)) {
-	for p.err == nil && (p.mustRestart || p.next < end) {
+	for p.isBehind(end) {
 		isNew := p.mustRestart
 		if isNew {
 			p.mustRestart, p.next, p.history.Markers = false, p.start, nil
@@ -103,8 +70,7 @@ func (p *partition) copyUpTo(end int64, progress func(offsets int64)) {
 		valid, err := p.appendUpTo(end, progress)
 		switch deleted, ok := errors.AsType[*clusterlog.DeletedError](err); {
 		case ok:
-			p.noteOvertaken()
-			p.start, p.mustRestart = deleted.To, true
+			p.skipDeleted(deleted)
 		case valid:
 			p.err = err
 		case !isNew:
@@ -114,6 +80,13 @@ func (p *partition) copyUpTo(end int64, progress func(offsets int64)) {
 			p.err = cmp.Or(p.copy.Restart(p.topic.ID, p.start), err, errOvertaken)
 		}
 	}
+}
+
+// skipDeleted makes the copy begin again at the new log start offset.
+func (p *partition) skipDeleted(deleted *clusterlog.DeletedError) {
+	p.noteOvertaken()
+	p.pass.mustFollow.Store(true)
+	p.start, p.next, p.mustRestart = deleted.To, deleted.To, true
 }
 
 // noteOvertaken records that offsets are missing. If that was known before the first sample, they were also missing at
@@ -184,6 +157,14 @@ func addTo[T any](byProducer *map[int64][]T, producer int64, item T) {
 		*byProducer = map[int64][]T{}
 	}
 	(*byProducer)[producer] = append((*byProducer)[producer], item)
+}
+
+// failure returns the reason why the partition cannot be in the point of this pass, or nil.
+func (p *partition) failure() error {
+	if err := cmp.Or(p.err, p.sampleErr); err != nil || !p.topic.overtaken.Load() {
+		return err
+	}
+	return errOvertaken
 }
 
 func (p *partition) close() {

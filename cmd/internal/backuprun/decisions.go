@@ -3,7 +3,6 @@ package backuprun
 import (
 	"fmt"
 
-	"tidemark/cmd/internal/cli"
 	"tidemark/internal/base/parallel"
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/kafka"
@@ -81,20 +80,6 @@ func (p *pass) readNewDecisions() error {
 		}
 	}
 	return err
-}
-
-// stuckTransaction describes a decision that was pending throughout the pass, which rules out every cut.
-func (p *pass) stuckTransaction() error {
-	for _, part := range p.partitions {
-		for producer, decisions := range part.history.Decisions {
-			if d := decisions[0]; d.Complete == cut.Incomplete && d.Prepare < p.coordinators[d.Coordinator].firstEnd {
-				return cli.Temporary(fmt.Errorf("no consistent cut was found: the transaction of producer %d in %v is still "+
-					"waiting for its markers; check that all its partitions have a leader and enough in-sync replicas",
-					producer, part.name))
-			}
-		}
-	}
-	return nil
 }
 
 // eachCoordinator calls read for each, and then notes where the next pass or run has to start.

@@ -28,7 +28,7 @@ func clusterError(err error) error {
 	case errors.Is(err, kerr.TopicAuthorizationFailed), errors.Is(err, kerr.ClusterAuthorizationFailed),
 		errors.Is(err, kerr.GroupAuthorizationFailed):
 		return fmt.Errorf("%w (a backup needs %s)", err, permissions)
-	case err == nil, errors.Is(err, kerr.CorruptMessage), cli.AuthFailure(err) != nil:
+	case err == nil, cli.AuthFailure(err) != nil:
 		return err
 	}
 	return cli.Temporary(err)

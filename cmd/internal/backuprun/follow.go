@@ -2,69 +2,99 @@ package backuprun
 
 import (
 	"context"
-	"slices"
-	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"tidemark/cmd/internal/clusterlog"
 	"tidemark/internal/base/await"
+	"tidemark/vfs"
 )
 
 const (
 	followInterval = 10 * time.Millisecond
-	// maxFollowed limits the open logs, and the memory for their fetches.
-	maxFollowed = 256
+	// Each round of catching up copies what was written during the previous one.
+	catchUpRounds = 3
+	// maxConcurrentReads limits the memory for fetches. Further partitions wait for their turn.
+	maxConcurrentReads = 2048
+	// descriptorsPerCopy leaves room for index files and connections.
+	descriptorsPerCopy = 4
 )
 
-// needsFollowing reports whether the records of a topic may be gone by the end of the sampling. Kafka Streams deletes
-// those of its repartition topics as soon as it has processed them. For other topics, a single failure means little,
-// because every new copy of a compacted log has one.
-func (p *pass) needsFollowing(topic string) bool {
-	return p.overtaken[topic] > 1 || p.number > 1 && strings.HasSuffix(topic, "-repartition")
-}
-
-// partitionsToFollow prefers the topics that have failed most often, so that idle ones do not use up the limit.
-func (p *pass) partitionsToFollow() []*partition {
-	wanted := slices.DeleteFunc(slices.Clone(p.partitions), func(part *partition) bool {
-		return !p.needsFollowing(part.name.Topic)
-	})
-	slices.SortStableFunc(wanted, func(a, b *partition) int {
-		return p.overtaken[b.name.Topic] - p.overtaken[a.name.Topic]
-	})
-	return wanted[:min(len(wanted), maxFollowed)]
-}
-
-// follow copies those partitions continuously. It returns when they have caught up. Stopping includes a last update.
-func (p *pass) follow() (stop func()) {
-	ctx, cancel := context.WithCancel(p.ctx)
-	var caughtUp, running sync.WaitGroup
-	for _, part := range p.partitionsToFollow() {
-		caughtUp.Add(1)
-		running.Go(func() {
-			defer part.close()
-			part.prepare()
-			part.catchUp() // this may take long, and leave a new backlog
-			part.catchUp()
-			caughtUp.Done()
-			for more := true; more && part.err == nil; {
-				more = await.Sleep(ctx, followInterval)
-				part.catchUp()
-			}
-		})
+// follow copies all partitions continuously, if an earlier pass has shown that records may be gone by the end of the
+// sampling. Kafka Streams, for example, deletes those of its repartition topics as soon as it has processed them. It
+// returns when the copies have caught up. Stopping includes a last update.
+func (p *pass) follow() (stop func(), _ error) {
+	if !p.mustFollow.Load() {
+		return func() {}, nil
 	}
-	caughtUp.Wait()
+	if _, err := p.checkLeaders(); err != nil {
+		return nil, err
+	}
+	f := newFollower(p.partitions)
+	for range catchUpRounds {
+		f.catchUp()
+	}
+	ctx, cancel := context.WithCancel(p.ctx)
+	var running sync.WaitGroup
+	running.Go(func() {
+		for await.Sleep(ctx, followInterval) {
+			f.startCopies()
+		}
+	})
 	return func() {
 		cancel()
 		running.Wait()
+		f.wait()
+		f.catchUp()
+	}, nil
+}
+
+// follower polls the high watermarks, and copies the partitions that have grown. Package clusterlog combines their
+// fetches into one sequence of requests per broker.
+type follower struct {
+	partitions []*partition
+	sources    []*clusterlog.Partition
+	copying    []atomic.Bool
+	copies     errgroup.Group
+	keepOpen   bool // closing a copy takes a sync
+}
+
+func newFollower(partitions []*partition) *follower {
+	maxOpen := vfs.Descriptors() / descriptorsPerCopy
+	f := &follower{partitions: partitions, copying: make([]atomic.Bool, len(partitions)),
+		keepOpen: len(partitions) <= maxOpen}
+	f.copies.SetLimit(min(maxOpen, maxConcurrentReads))
+	for _, part := range partitions {
+		f.sources = append(f.sources, part.source)
+	}
+	return f
+}
+
+// startCopies leaves a failed lookup to the sampler, which makes the same request.
+func (f *follower) startCopies() {
+	ends, _ := clusterlog.HighWatermarks(f.sources)
+	for i, part := range f.partitions {
+		if ends[i].Err != nil || f.copying[i].Load() || !part.isBehind(ends[i].Offset) {
+			continue
+		}
+		f.copying[i].Store(true)
+		f.copies.Go(func() error {
+			defer f.copying[i].Store(false)
+			part.prepare()
+			if part.copyUpTo(ends[i].Offset, func(int64) {}); !f.keepOpen {
+				part.close()
+			}
+			return nil
+		})
 	}
 }
 
-// catchUp leaves a failed lookup to the sampler, which makes the same request.
-func (p *partition) catchUp() {
-	if p.err != nil {
-		return
-	}
-	if end, err := p.source.HighWatermark(); err == nil {
-		p.copyUpTo(end, func(int64) {})
-	}
+func (f *follower) wait() { _ = f.copies.Wait() } // each partition keeps its own error
+
+func (f *follower) catchUp() {
+	f.startCopies()
+	f.wait()
 }

@@ -16,14 +16,19 @@ import (
 	"tidemark/internal/offline/backup"
 )
 
-// parallelCopies limits the open logs. Their fetches share requests and a fixed amount of memory.
-const parallelCopies = 16
+const (
+	// parallelCopies limits the open logs. Their fetches share requests and a fixed amount of memory.
+	parallelCopies = 16
+	// parallelChecks is higher, because a check fetches a single batch and mostly waits for the response.
+	parallelChecks = 128
+)
 
 // pass is one attempt to add a restore point.
 type pass struct {
 	*run
 	ctx      context.Context
 	number   int
+	isLast   func() bool           // whether the run has timed out; not to be called before the partitions are copied
 	clusters []*clusterlog.Cluster // a connection knows only the topics that existed when it was made
 	admin    admin
 
@@ -31,15 +36,16 @@ type pass struct {
 	topics       map[string]*topic
 	partitions   []*partition
 	deleted      []*partition // removed from partitions, because their topic no longer exists
+	sizes        logSizes
 	coordinators []*coordinator
 	sampler      sampler
 	failures     failures // other than those of single partitions
 }
 
 // runPass copies as much as it can, even if it is clear that there will be no point.
-func (r *run) runPass(ctx context.Context, number int) (*backup.Point, error) {
+func (r *run) runPass(ctx context.Context, number int, isLast func() bool) (*backup.Point, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	p := &pass{run: r, ctx: ctx, number: number, topics: map[string]*topic{}, point: new(backup.Point)}
+	p := &pass{run: r, ctx: ctx, number: number, isLast: isLast, topics: map[string]*topic{}, point: new(backup.Point)}
 	defer func() {
 		cancel()
 		for _, c := range p.clusters {
@@ -50,14 +56,17 @@ func (r *run) runPass(ctx context.Context, number int) (*backup.Point, error) {
 		return nil, err
 	}
 	p.failures.add(p.checkPatterns())
-	p.failures.add(p.admin.checkVisible(p.isMissing))
+	var err error
+	p.sizes, err = p.admin.logSizes()
+	p.failures.add(err)
+	p.failures.add(p.admin.checkVisible(p.sizes, p.isMissing))
 	p.failures.add(p.describeCluster())
 	if err := p.failures.err(); err != nil && !cli.IsTemporary(err) {
 		return nil, err
 	}
 	p.failures.add(p.sample())
 	p.copyPartitions()
-	if err := cmp.Or(ctx.Err(), p.err()); err != nil {
+	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 	if err := p.completePoint(); err != nil {
@@ -66,6 +75,8 @@ func (r *run) runPass(ctx context.Context, number int) (*backup.Point, error) {
 	if err := p.writer.Add(p.point); err != nil {
 		return nil, err
 	}
+	p.warnOfMissedRecords()
+	p.warnOfVersion()
 	return p.point, nil
 }
 
@@ -97,8 +108,11 @@ func (p *pass) sample() error {
 	if err := p.readOldDecisions(); err != nil {
 		return err
 	}
-	stopFollowing := p.follow()
-	err := p.sampler.run(p)
+	stopFollowing, err := p.follow()
+	if err != nil {
+		return err
+	}
+	err = p.sampler.run(p)
 	stopFollowing()
 	if err != nil {
 		return err
@@ -113,7 +127,8 @@ func (p *pass) sample() error {
 	return p.readNewDecisions()
 }
 
-// checkLeaders detects samples from a deposed leader, whose high watermark may be stale.
+// checkLeaders detects samples from a deposed leader, whose high watermark may be stale. It fails for a
+// coordinator, and sets the error of any other partition.
 func (p *pass) checkLeaders() (clusterState, error) {
 	state, err := p.admin.clusterState()
 	if err != nil {
@@ -126,17 +141,16 @@ func (p *pass) checkLeaders() (clusterState, error) {
 	}
 	for _, part := range p.partitions {
 		// The log of a deposed leader may end before the copy, which would look like a truncation.
-		stale := state.checkLeader(part.sourceLog)
-		part.err = cmp.Or(part.err, stale)
-		changed.addPartition(part.name, cmp.Or(part.sampleErr, stale))
+		part.err = cmp.Or(part.err, state.checkLeader(part.sourceLog))
 		part.topic.Replicas = state.topicOf(part.sourceLog).replicas
 	}
 	return state, changed.err()
 }
 
+// copyPartitions copies each partition up to the last high watermark that the pass has seen.
 func (p *pass) copyPartitions() {
 	var offsets int64
-	_ = parallel.For(parallelCopies, len(p.partitions), func(i int) error {
+	_ = parallel.For(parallelChecks, len(p.partitions), func(i int) error {
 		p.partitions[i].prepare()
 		return p.ctx.Err()
 	})
@@ -151,29 +165,9 @@ func (p *pass) copyPartitions() {
 		part.close()
 		return p.ctx.Err()
 	})
-	for name, t := range p.topics {
-		if t.overtaken.Load() {
-			p.overtaken[name]++
+	for _, t := range p.topics {
+		if p.number > 1 && t.overtaken.Load() { // in the first pass, that happens to every new copy of a compacted log
+			p.mustFollow.Store(true)
 		}
 	}
-}
-
-// err returns the reason why the pass cannot have a restore point, or nil.
-func (p *pass) err() error {
-	if slices.ContainsFunc(p.partitions, func(part *partition) bool { return part.err != nil }) {
-		if state, err := p.admin.clusterState(); err == nil {
-			p.dropDeleted(state)
-		}
-	}
-	var failed failures
-	for _, part := range p.partitions {
-		failed.addPartition(part.name, part.err)
-	}
-	failed.add(p.failures.err())
-	for name, t := range p.topics {
-		if t.overtaken.Load() {
-			failed.add(fmt.Errorf("topic %s: %w", name, errOvertaken))
-		}
-	}
-	return failed.err()
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/kafka"
 	"tidemark/record"
 	"tidemark/tidemarktest"
 )
@@ -26,16 +25,6 @@ func TestLargePassesExtendTheTimeoutUntilTheyStopShrinking(t *testing.T) {
 	}
 }
 
-func TestIdleTopicsDoNotKeepAPurgedOneFromBeingFollowed(t *testing.T) {
-	p := &pass{run: &run{overtaken: map[string]int{"purged": 2}}, number: 3}
-	for _, name := range append(slices.Repeat([]string{"idle-repartition"}, maxFollowed), "purged") {
-		p.partitions = append(p.partitions, &partition{sourceLog: &sourceLog{name: kafka.TopicPartition{Topic: name}}})
-	}
-	if got := p.partitionsToFollow(); len(got) != maxFollowed || got[0].name.Topic != "purged" {
-		t.Errorf("got %d partitions, beginning with %v", len(got), got[0].name)
-	}
-}
-
 // edit changes the responses to one API, until its result is called.
 func edit[R kmsg.Response](f *fixture, key kmsg.Key, change func(R)) (stop func()) {
 	return f.Inject(key, tidemarktest.Fault{After: true,
@@ -47,7 +36,7 @@ func edit[R kmsg.Response](f *fixture, key kmsg.Key, change func(R)) (stop func(
 
 func TestShortLogOfADeposedLeaderDoesNotRetireTheCopy(t *testing.T) {
 	f := newFixture(t, nil)
-	f.write("a", large)
+	f.write("a", large, "last")
 	f.backUp()
 	stops := make(chan func(), 2)
 	stops <- edit(f, kmsg.ListOffsets, func(r *kmsg.ListOffsetsResponse) {
@@ -67,7 +56,7 @@ func TestShortLogOfADeposedLeaderDoesNotRetireTheCopy(t *testing.T) {
 	}
 	(<-stops)()
 	(<-stops)()
-	if r := f.backUp(); r.FetchedBytes > 0 {
+	if r := f.backUp(); r.FetchedBytes > 100 {
 		t.Errorf("got %+v", r)
 	}
 }

@@ -2,13 +2,14 @@
 //
 // A run consists of passes. Each samples the high watermarks, copies the batches up to them, and asks package cut for
 // a consistent cut. If there is none, or the cluster has changed in a way that voids the samples, another pass follows.
-// What was copied stays, so the passes get shorter.
+// What was copied stays, so the passes get shorter. The last pass before the timeout omits the topics that still fail.
 package backuprun
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/base/await"
+	"tidemark/internal/kafka"
 	"tidemark/internal/offline/backup"
 	"tidemark/vfs"
 )
@@ -28,6 +30,8 @@ type Options struct {
 	// Wanted selects the topics, other than Kafka's internal ones. Each of Patterns is expected to match one.
 	Wanted   func(topic string) bool
 	Patterns []string
+	// CopyAgain has the patterns of the topics whose copies are not continued.
+	CopyAgain []string
 	// MetadataDir is a log directory with the SCRAM credentials. WithoutCredentials accepts that there is none.
 	MetadataDir        string
 	WithoutCredentials bool
@@ -46,6 +50,7 @@ type Result struct {
 	Passes       int
 	Expired      int      // restore points
 	Damage       []string // of earlier points
+	Warnings     []Warning
 }
 
 // run is the state that outlives a pass.
@@ -60,13 +65,16 @@ type run struct {
 
 	transactionOffsets []backup.EpochOffset
 	failedCuts         int
-	overtaken          map[string]int // by topic, the passes in which records vanished before they were copied
+	mustFollow         atomic.Bool // see pass.follow
+	warnings           []Warning
+
+	previous map[kafka.TopicPartition]backup.Log // see [backup.Writer.LastLogs]
+	earlier  map[kafka.TopicPartition]*earlierBatches
 }
 
 func newRun(o Options) *run {
 	r := &run{Options: o, began: o.Env.Now().Truncate(time.Millisecond),
-		limiter: rate.NewLimiter(rate.Inf, throttleBytes), overtaken: map[string]int{},
-		addresses: []string{o.Client["bootstrap.servers"]}}
+		limiter: rate.NewLimiter(rate.Inf, throttleBytes), addresses: []string{o.Client["bootstrap.servers"]}}
 	if o.Throttle > 0 {
 		r.limiter.SetLimit(rate.Limit(o.Throttle))
 	}
@@ -90,7 +98,8 @@ func Run(ctx context.Context, o Options) (result Result, err error) {
 		}
 		err = errors.Join(fmt.Errorf("%w; %s", err, advice), failed)
 	}
-	result.FetchedBytes, result.Damage = r.fetched.Load(), r.writer.Damage()
+	result.FetchedBytes, result.Damage = r.fetched.Load(), append(r.mixedHistories(), r.writer.Damage()...)
+	result.Warnings = r.warnings
 	return result, errors.Join(err, r.writer.Close())
 }
 
@@ -118,14 +127,18 @@ func (r *run) addPoint(ctx context.Context) (_ *backup.Point, passes int, _ erro
 	var copied backlog
 	for number := 1; ; number++ {
 		before := r.fetched.Load()
-		point, err := r.runPass(ctx, number)
+		isLast := sync.OnceValue(func() bool {
+			if copied.isProgress(r.fetched.Load()-before) || number == 1 {
+				deadline = time.Now().Add(r.Timeout)
+				return false
+			}
+			return time.Now().After(deadline)
+		})
+		point, err := r.runPass(ctx, number, isLast)
 		if !cli.IsTemporary(err) {
 			return point, number, err
 		}
-		if copied.isProgress(r.fetched.Load()-before) || number == 1 {
-			deadline = time.Now().Add(r.Timeout)
-		}
-		if time.Now().After(deadline) {
+		if isLast() {
 			return nil, number, fmt.Errorf("gave up after %s (--timeout): %w", r.Timeout, err)
 		}
 		if !await.Sleep(ctx, cli.Backoff(number)) {
@@ -169,6 +182,8 @@ func (r *run) openBackup(clusterID string) (err error) {
 			return err
 		}
 		r.clusterID, r.transactionOffsets = clusterID, r.writer.Last().TransactionOffsets
+		r.previous = r.writer.LastLogs()
+		return r.findEarlierBatches()
 	}
 	if clusterID != r.clusterID {
 		return fmt.Errorf("the cluster id has changed from %s to %s", r.clusterID, clusterID)

@@ -2,6 +2,7 @@ package backuprun
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -29,16 +30,16 @@ import (
 
 var large = strings.Repeat("x", 10_000)
 
-func TestOnlyNewBatchesAreFetched(t *testing.T) {
+func TestOnlyTheLastAndTheNewBatchesAreFetched(t *testing.T) {
 	f := newFixture(t, nil)
-	f.write("a", large)
+	f.write("a", large, "last")
 	first := f.backUp()
 	must.Succeed(t, f.Restart())
 	f.write("a", "new")
 	second, idle := f.backUp(), f.backUp()
-	f.expect(first, "a", "0:"+large)
-	f.expect(idle, "a", "0:"+large, "1:new")
-	if first.FetchedBytes < 20_000 || second.FetchedBytes > 100 || idle.FetchedBytes > 0 || idle.Passes != 1 {
+	f.expect(first, "a", "0:"+large, "1:last")
+	f.expect(idle, "a", "0:"+large, "1:last", "2:new")
+	if first.FetchedBytes < 20_000 || second.FetchedBytes > 200 || idle.FetchedBytes > 100 || idle.Passes != 1 {
 		t.Errorf("got %+v, %+v and %+v", first, second, idle)
 	}
 }
@@ -86,7 +87,7 @@ func TestUnprovenCutIsNotRecorded(t *testing.T) {
 	}
 	commit(t.Context(), nil)
 	busy := f.Inject(kmsg.ListOffsets, tidemarktest.Fault{Topic: kafka.TransactionsTopic, Hook: commit})
-	if err := f.onePass(); err != errNoCut {
+	if err := f.onePass(); !errors.Is(err, errNoCut) {
 		t.Fatal(err)
 	}
 	busy.Remove()
@@ -97,7 +98,7 @@ func TestUnprovenCutIsNotRecorded(t *testing.T) {
 
 func (f *fixture) onePass() error {
 	r := newRun(f.Options)
-	_, err := r.runPass(f.t.Context(), 1)
+	_, err := r.runPass(f.t.Context(), 1, func() bool { return false })
 	must.Succeed(f.t, r.writer.Close())
 	return err
 }
@@ -132,28 +133,6 @@ func TestRecreatedTopicIsCopiedAgain(t *testing.T) {
 	}
 }
 
-func TestTruncatedLogIsCopiedAgain(t *testing.T) {
-	for name, change := range map[string]func(*kmsg.OffsetForLeaderEpochResponseTopicPartition){
-		"shorter epoch": func(p *kmsg.OffsetForLeaderEpochResponseTopicPartition) { p.EndOffset-- },
-		"missing epoch": func(p *kmsg.OffsetForLeaderEpochResponseTopicPartition) { p.LeaderEpoch-- },
-	} {
-		t.Run(name, func(t *testing.T) {
-			f := newFixture(t, nil)
-			f.write("a", large)
-			first := f.backUp()
-			must.Succeed(t, f.Restart())
-			f.Inject(kmsg.OffsetForLeaderEpoch, tidemarktest.Fault{After: true,
-				Hook: func(_ context.Context, r *tidemarktest.Request) kmsg.Response {
-					change(&r.Response.(*kmsg.OffsetForLeaderEpochResponse).Topics[0].Partitions[0])
-					return r.Response
-				}})
-			if second := f.backUp(); second.FetchedBytes != first.FetchedBytes {
-				t.Errorf("got %+v after %+v", second, first)
-			}
-		})
-	}
-}
-
 func TestNewLeaderDuringTheCopyNeedsAnotherPass(t *testing.T) {
 	f := newFixture(t, nil)
 	f.write("a", "x")
@@ -165,30 +144,6 @@ func TestNewLeaderDuringTheCopyNeedsAnotherPass(t *testing.T) {
 	r := f.backUp()
 	if f.expect(r, "a", "0:x"); r.Passes != 2 {
 		t.Errorf("got %+v", r)
-	}
-}
-
-// The high watermarks of the coordinators stay before the Complete record.
-func TestStuckTransactionIsNamed(t *testing.T) {
-	f := newFixture(t, nil)
-	c := f.client(kgo.TransactionalID("t"))
-	must.Succeed(t, c.BeginTransaction())
-	f.produce(c, "a", "1")
-	ends := must.Value(f.admin.ListEndOffsets(t.Context(), kafka.TransactionsTopic))[kafka.TransactionsTopic]
-	must.Succeed(t, c.EndTransaction(t.Context(), kgo.TryCommit))
-	f.Inject(kmsg.ListOffsets, tidemarktest.Fault{After: true,
-		Hook: func(_ context.Context, r *tidemarktest.Request) kmsg.Response {
-			for _, topic := range r.Response.(*kmsg.ListOffsetsResponse).Topics {
-				for i, p := range topic.Partitions {
-					if topic.Topic == kafka.TransactionsTopic {
-						topic.Partitions[i].Offset = min(p.Offset, ends[p.Partition].Offset+1)
-					}
-				}
-			}
-			return r.Response
-		}})
-	if err := f.onePass(); !strings.Contains(fmt.Sprint(err), "in a-0 is still waiting for its markers") {
-		t.Error(err)
 	}
 }
 
@@ -215,7 +170,7 @@ func TestPurgedTopicIsFollowed(t *testing.T) {
 		f.deleteBefore("a", end.Load())
 		return progress(offsets)
 	}
-	f.expect(f.backUp(), "a", "2:x")
+	f.expect(f.backUp(), "a", "1:x")
 }
 
 func TestMissedTombstoneDoesNotReviveAKey(t *testing.T) {
@@ -241,14 +196,14 @@ func TestUnfinishedCopyOfACompactedLogIsKeptOnlyWhileTombstonesLast(t *testing.T
 	for pause, wantKept := range map[time.Duration]bool{time.Hour: true, 13 * time.Hour: false} {
 		t.Run(pause.String(), func(t *testing.T) {
 			f := newFixture(t, map[string]string{"log.cleanup.policy": "compact"})
-			f.write("a", "x")
+			f.write("a", large, "x")
 			f.Inject(afterOpen, tidemarktest.Fault{Err: kerr.UnknownServerError, Times: 1})
 			if err := f.onePass(); !cli.IsTemporary(err) {
 				t.Fatal(err)
 			}
 			f.Env.Now = func() time.Time { return time.Now().Add(pause) }
 			r := f.backUp()
-			if f.expect(r, "a", "0:x"); (r.FetchedBytes == 0) != wantKept {
+			if f.expect(r, "a", "0:"+large, "1:x"); (r.FetchedBytes < 100) != wantKept {
 				t.Errorf("got %+v", r)
 			}
 		})
@@ -302,7 +257,7 @@ func TestSamplesOfADeposedLeaderAreRejected(t *testing.T) {
 func TestOtherPartitionsAreCopiedBeforeAFailure(t *testing.T) {
 	f := newFixture(t, nil)
 	f.write("a", "x")
-	f.write("b", large)
+	f.write("b", large, "last")
 	fault := f.Inject(kmsg.ListOffsets, tidemarktest.Fault{After: true,
 		Hook: func(_ context.Context, r *tidemarktest.Request) kmsg.Response {
 			for _, topic := range r.Response.(*kmsg.ListOffsetsResponse).Topics {
@@ -315,7 +270,7 @@ func TestOtherPartitionsAreCopiedBeforeAFailure(t *testing.T) {
 	f.fails("a-0: not authorized")
 	fault.Remove()
 	r := f.backUp()
-	if f.expect(r, "b", "0:"+large); r.FetchedBytes > 100 {
+	if f.expect(r, "b", "0:"+large, "1:last"); r.FetchedBytes > 200 {
 		t.Errorf("got %+v", r)
 	}
 }
@@ -378,7 +333,8 @@ func TestThrottledRunIsResumed(t *testing.T) {
 	}
 	f.Throttle = 0
 	second := f.backUp()
-	if size := topicOf(second, "a").Partitions[0].Bytes; first.FetchedBytes+second.FetchedBytes != size {
+	size := topicOf(second, "a").Partitions[0].Bytes
+	if compared := size / 100; first.FetchedBytes+second.FetchedBytes != size+compared {
 		t.Errorf("%+v and %+v for %d bytes", first, second, size)
 	}
 }

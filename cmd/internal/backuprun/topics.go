@@ -47,7 +47,7 @@ func (p *pass) open() error {
 		}
 		t := p.topics[tp.Topic]
 		if t == nil {
-			t = &topic{Topic: backup.Topic{Name: tp.Topic, ID: source.Info().TopicID}}
+			t = &topic{Topic: backup.Topic{Name: tp.Topic, ID: source.Info().TopicID, HistoryChecked: true}}
 			p.topics[tp.Topic], added = t, append(added, t)
 		}
 		if tp.Partition != t.opened || source.Info().TopicID != t.ID {
@@ -59,15 +59,26 @@ func (p *pass) open() error {
 	return p.admin.describeTopics(added)
 }
 
-// checkPatterns fails only if nothing is selected. The deletion of one topic must not stop the backups of the others.
-func (p *pass) checkPatterns() error {
-	names := slices.Collect(maps.Keys(p.topics))
-	unmatched := slices.DeleteFunc(slices.Clone(p.Patterns), func(pattern string) bool {
-		return slices.ContainsFunc(names, func(name string) bool {
-			matches, _ := path.Match(pattern, name)
-			return matches
-		})
+func matchesAny(patterns []string, topic string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		matches, _ := path.Match(strings.TrimSpace(pattern), topic)
+		return matches
 	})
+}
+
+func (p *pass) unmatched(patterns []string) []string {
+	names := slices.Collect(maps.Keys(p.topics))
+	return slices.DeleteFunc(slices.Clone(patterns), func(pattern string) bool {
+		return slices.ContainsFunc(names, func(name string) bool { return matchesAny([]string{pattern}, name) })
+	})
+}
+
+// checkPatterns accepts --topic if it selects anything. The deletion of one topic must not stop the other backups.
+func (p *pass) checkPatterns() error {
+	if unmatched := p.unmatched(p.CopyAgain); len(unmatched) > 0 {
+		return errors.New("no selected topic matches --copy-again " + strings.Join(unmatched, ","))
+	}
+	unmatched := p.unmatched(p.Patterns)
 	what := "no topic that this user may read matches --topic " + strings.Join(unmatched, ",")
 	switch len(unmatched) {
 	case 0:
@@ -123,7 +134,7 @@ func (p *pass) omitDeleted(instant int) error {
 			p.omit("topic", "topic "+part.name.Topic+" was deleted during the backup")
 		}
 	}
-	if len(names) > 0 && p.number <= usualPasses {
+	if len(names) > 0 && p.number <= usualPasses && !p.isLast() {
 		return errTopicsChanged
 	}
 	return nil

@@ -11,24 +11,14 @@ import (
 // LeaderEpoch returns the leader epoch in which the partition was opened, or -1 if the brokers do not report it.
 func (p *Partition) LeaderEpoch() int32 { return p.current.Load().epoch }
 
-// HighWatermark asks the leader of that epoch once. Concurrent calls share their requests.
-func (p *Partition) HighWatermark() (int64, error) {
-	r, err := p.cluster.routeTo(p.name)
-	if err != nil {
-		return 0, err
-	}
-	found, err := r.offsets.do(p.newSession(), p.LeaderEpoch(), latest)
-	return found.offset, err
-}
-
 // OffsetResult is an offset, or the reason why it is unknown.
 type OffsetResult struct {
 	Offset int64
 	Err    error
 }
 
-// HighWatermarks is like [Partition.HighWatermark] for many partitions, in a single round trip. Its own error is that
-// of a whole request.
+// HighWatermarks asks the leaders of the epochs in which the partitions were opened, in a single round trip. Its own
+// error is that of a whole request.
 func HighWatermarks(all []*Partition) ([]OffsetResult, error) {
 	calls, byBroker := make([]call[int64, listedOffset], len(all)), map[*broker][]*call[int64, listedOffset]{}
 	for i, p := range all {
@@ -52,8 +42,8 @@ func HighWatermarks(all []*Partition) ([]OffsetResult, error) {
 }
 
 // UpTo returns the partition with another end, which the leader of the same epoch must have reached. It is meant for
-// reads that include open transactions. They fail if the leader changes, because only the epoch of the caller's last
-// batch can prove that a new leader has the same history; see [Partition.HasEpochUpTo].
+// reads that include open transactions. They fail if the leader changes, because only the caller's last batch can
+// prove that a new leader has the same history.
 func (p *Partition) UpTo(end int64) *Partition {
 	extended, info := p.cluster.newPartitions(p.name)[0], p.Info()
 	info.Stable, info.End = min(info.Stable, end), end

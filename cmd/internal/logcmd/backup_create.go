@@ -28,7 +28,10 @@ Describe and DescribeConfigs on the cluster, and DescribeConfigs on groups. No r
 SCRAM credentials, so --metadata-dir reads them from the metadata log of any running node.
 
 A run that fails or is interrupted damages no restore point, and the next run continues with
-what it has copied. If a partition is offline, the others are copied first.
+what it has copied. A topic that still cannot be backed up after --timeout, for example because
+a partition is offline, is omitted from the point. Such a point makes no earlier one expire.
+
+A restored directory needs Tidemark, or Kafka 4.3 or later, whatever the source's version.
 
 With --json, it prints objects of type "warning", and one of type "summary" for a new point.
 
@@ -64,12 +67,15 @@ func backupCreateCommand(o *options) *cobra.Command {
 			b.Keep, err = parseKeep(text)
 			return err
 		})
-	f.DurationVar(&b.Timeout, "timeout", 2*time.Minute, "fail after this `DURATION` without progress")
+	f.DurationVar(&b.Timeout, "timeout", 2*time.Minute,
+		"omit the unavailable topics, or fail, after this `DURATION` without progress")
 	f.Var((*cli.Rate)(&b.Throttle), "throttle", "limit the `RATE` of the copy in bytes per second, such as 50MB")
 	f.StringSliceVar(&o.topics, "topic", nil, "only topics with these `NAMES`; * and ? match as in a shell")
 	excluded := f.StringSlice("exclude-topic", nil, "omit the topics with these `NAMES`")
-	noFiles(c, "topic", "exclude-topic", "bootstrap-server", "keep", "timeout", "throttle")
-	c.PreRunE = o.rejectEmpty("topic", "exclude-topic", "metadata-dir")
+	f.StringSliceVar(&b.CopyAgain, "copy-again", nil,
+		"copy the topics with these `NAMES` from the start, for example after tidemark log cut")
+	noFiles(c, "copy-again", "topic", "exclude-topic", "bootstrap-server", "keep", "timeout", "throttle")
+	c.PreRunE = o.rejectEmpty("topic", "exclude-topic", "copy-again", "metadata-dir")
 	c.RunE = func(_ *cobra.Command, args []string) (err error) {
 		if b.Timeout <= 0 {
 			return errors.New("--timeout needs a positive duration, such as 2m")
@@ -152,6 +158,13 @@ func (o *options) createBackup(b backuprun.Options) error {
 	}
 	for _, x := range point.Omitted {
 		warn(x.Kind, x.What, !x.Accepted)
+	}
+	for _, w := range result.Warnings {
+		warn(w.Kind, w.What, false)
+	}
+	if b.Keep > 0 && len(point.Unavailable()) > 0 {
+		warn("expiry", "the last point with all topics and all later ones are kept, regardless of --keep; to give up on "+
+			"a topic, pass --exclude-topic", false)
 	}
 	listed := newListedPoint(point)
 	summary.Point, summary.TimeMs = listed.Point, listed.TimeMs

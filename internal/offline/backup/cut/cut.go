@@ -69,16 +69,8 @@ type Partition struct {
 
 // Find returns the latest cut that the history proves, or nil.
 func (h History) Find() *Cut {
-	excluded := make(intervals, len(h.Samples)+1)
-	excluded.add(len(h.Samples)-1, len(h.Samples))
-	for _, l := range h.Logs {
-		excluded.add(l.Observations[len(l.Observations)-1].After+1, len(h.Samples))
-		for producer := range l.Decisions {
-			h.writer(l, producer).exclude(excluded)
-		}
-	}
-	instant := excluded.lastUncovered()
-	if instant < 0 {
+	instant, exclusions := h.bestInstant()
+	if exclusions > 0 {
 		return nil
 	}
 	c := &Cut{Instant: instant}
@@ -86,6 +78,40 @@ func (h History) Find() *Cut {
 		c.Partitions = append(c.Partitions, h.cutLog(l, instant))
 	}
 	return c
+}
+
+// bestInstant returns the latest instant with the fewest exclusions, among those that precede an observation of every
+// log. It returns -1 if there is no such instant.
+func (h History) bestInstant() (instant, exclusions int) {
+	excluded, end := make(intervals, len(h.Samples)+1), len(h.Samples)-1
+	for _, l := range h.Logs {
+		end = min(end, l.Observations[len(l.Observations)-1].After+1)
+		for producer := range l.Decisions {
+			h.writer(l, producer).exclude(excluded)
+		}
+	}
+	return excluded[:max(end, 0)].leastCovered()
+}
+
+// Obstacle is a producer whose state in one log is uncertain.
+type Obstacle struct {
+	Log      int // an index of History.Logs
+	Producer int64
+}
+
+// Obstacles returns a small set of producers without whose decisions [History.Find] would succeed.
+func (h History) Obstacles() (all []Obstacle) {
+	instant, _ := h.bestInstant()
+	excluded := make(intervals, len(h.Samples)+1)
+	for i, l := range h.Logs {
+		for producer := range l.Decisions {
+			clear(excluded)
+			if h.writer(l, producer).exclude(excluded); excluded.covers(instant) {
+				all = append(all, Obstacle{i, producer})
+			}
+		}
+	}
+	return all
 }
 
 // cutLog ends a log at the first observation after the instant, or before the first marker of a later decision. Either
@@ -122,13 +148,22 @@ func (s intervals) add(from, to int) {
 	}
 }
 
-// lastUncovered returns -1 if all instants are covered.
-func (s intervals) lastUncovered() int {
-	last, covering := -1, 0
-	for instant, change := range s[:len(s)-1] {
-		if covering += change; covering == 0 {
-			last = instant
+func (s intervals) covers(instant int) bool {
+	covering := 0
+	for _, change := range s[:instant+1] {
+		covering += change
+	}
+	return covering > 0
+}
+
+// leastCovered returns the last instant that the fewest ranges cover, and their number.
+func (s intervals) leastCovered() (last, fewest int) {
+	last, fewest = -1, math.MaxInt
+	covering := 0
+	for instant, change := range s {
+		if covering += change; covering <= fewest {
+			last, fewest = instant, covering
 		}
 	}
-	return last
+	return last, fewest
 }

@@ -190,6 +190,13 @@ func TestCutIsTheStateAtOneInstant(t *testing.T) {
 					naiveFailures++
 				}
 				c := h.Find()
+				obstacles := h.Obstacles()
+				for _, o := range obstacles {
+					delete(h.Logs[o.Log].Decisions, o.Producer)
+				}
+				if len(obstacles) > 0 && (c != nil || h.Find() == nil) {
+					t.Fatalf("run %d: %v are not the obstacles", run, obstacles)
+				}
 				if c == nil {
 					continue
 				}
