@@ -24,10 +24,10 @@ lacks. List reads only the manifests, so use verify to check the records.
 A second table shows which points hold each topic that has been deleted or recreated, or the
 topics of --topic.
 
-With --json, it prints objects of type "point" and "topic", and one of type "damage" for each
-manifest that cannot be read.
+With --json, it prints objects of type "point" and "topic", one of type "damage" for each
+manifest that cannot be read, and one of type "stale" if --max-age is exceeded.
 
-Exit status: 0 success, 1 a manifest is damaged, 2 the command failed.`
+Exit status: 0 success, 1 a manifest is damaged or the backup is stale, 2 the command failed.`
 
 const backupVerifyHelp = `Verify compares the segments of every restore point with the sizes and checksums in its
 manifest. It names each damaged file, and the points that need it. It reads each byte once,
@@ -42,10 +42,13 @@ Exit status: 0 all points are intact, 1 something is damaged or there is no poin
 command failed.`
 
 func backupListCommand(o *options) *cobra.Command {
+	var age backupAge
 	c := &cobra.Command{
 		Use: "list BACKUP", Short: "List the restore points of a backup", Long: backupListHelp,
-		Example: "  tidemark backup list /backup", Args: backupArgs, RunE: o.listBackup,
+		Example: "  tidemark backup list /backup\n  tidemark backup list --max-age 3h /backup", Args: backupArgs,
+		RunE: func(_ *cobra.Command, args []string) error { return o.listBackup(args[0], &age) },
 	}
+	age.addFlag(c)
 	c.Flags().StringSliceVar(&o.topics, "topic", nil,
 		"show the points that hold the topics with these `NAMES`; * and ? match as in a shell")
 	o.completeBackupTopics(c)
@@ -81,8 +84,8 @@ func newListedPoint(p *backup.Point) listedPoint {
 	return l
 }
 
-func (o *options) listBackup(_ *cobra.Command, args []string) (status error) {
-	d := backup.Dir{FS: o.fs, Path: args[0]}
+func (o *options) listBackup(path string, age *backupAge) (status error) {
+	d := backup.Dir{FS: o.fs, Path: path}
 	zone, err := o.location()
 	if err != nil {
 		return err
@@ -105,6 +108,7 @@ func (o *options) listBackup(_ *cobra.Command, args []string) (status error) {
 		p, err := d.Read(n)
 		if err == nil {
 			history.Add(p)
+			age.add(p, o.env.Now())
 			last = n
 		}
 		switch {
@@ -124,7 +128,7 @@ func (o *options) listBackup(_ *cobra.Command, args []string) (status error) {
 				human.FormatBytes(l.Bytes), cmp.Or(human.ListFirst(omitted, 2), "-"))
 		}
 	}
-	return cmp.Or(table.Flush(), o.listBackupTopics(history, last, zone), status)
+	return cmp.Or(table.Flush(), o.listBackupTopics(history, last, zone), age.check(o), status)
 }
 
 func (o *options) verifyBackup(c *cobra.Command, args []string) error {
@@ -146,12 +150,13 @@ func (o *options) verifyBackup(c *cobra.Command, args []string) error {
 	switch {
 	case o.json:
 		err = o.emit(struct {
-			Type    string `json:"type"`
-			Intact  []int  `json:"intactPoints"`
-			Damaged []int  `json:"damagedPoints"`
-			Bytes   int64  `json:"bytes"`
-			Whole   bool   `json:"whole"`
-		}{"summary", append([]int{}, r.Intact...), append([]int{}, r.Damaged...), r.Bytes, whole})
+			Type       string `json:"type"`
+			Intact     []int  `json:"intactPoints"`
+			Damaged    []int  `json:"damagedPoints"`
+			Incomplete []int  `json:"incompletePoints,omitempty"`
+			Bytes      int64  `json:"bytes"`
+			Whole      bool   `json:"whole"`
+		}{"summary", append([]int{}, r.Intact...), append([]int{}, r.Damaged...), r.Incomplete, r.Bytes, whole})
 	case whole:
 		fmt.Fprintf(o.env.Stdout, "OK: %s checked\n", checked)
 	case len(r.Damage) == 0:
@@ -159,6 +164,10 @@ func (o *options) verifyBackup(c *cobra.Command, args []string) error {
 	default:
 		fmt.Fprintf(o.env.Stdout, "FAILED: %s checked; damaged points: %s; intact points: %s\n", checked,
 			pointRanges(r.Damaged), pointRanges(r.Intact))
+	}
+	if !o.json && len(r.Incomplete) > 0 {
+		fmt.Fprintf(o.env.Stdout, "warning: intact, but incomplete points: %s; tidemark backup list shows what they omit\n",
+			pointRanges(r.Incomplete))
 	}
 	if err == nil && !whole {
 		return &cli.Exit{Code: 1}
