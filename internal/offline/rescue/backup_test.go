@@ -275,7 +275,7 @@ func TestRestoreFromBackupRefusals(t *testing.T) {
 		all.refuses(t, fromBackup(d.backUp(t, withRecord(body))), "unexpected metadata record")
 	}
 	b = d.backUp(t)
-	segments, err := listSegments(d.fs, "/a.backup/copies/1/orders-0")
+	segments, err := listSegments(d.fs, "/a.backup/copies/4/orders-0")
 	check(t, err)
 	d.write(t, segments[0].path(".log"), "damaged")
 	all.refuses(t, fromBackup(b), "backup verify shows which points are intact")
