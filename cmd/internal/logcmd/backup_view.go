@@ -77,7 +77,7 @@ func (o *options) resolvePaths(args []string) ([]target.Target, error) {
 	if err := o.mountBackups(args); err != nil {
 		return nil, err
 	}
-	all, err := target.Resolve(o.fs, args)
+	all, err := target.Resolve(o.fs, o.backups.views.Expand(args))
 	for i, t := range all {
 		if p := o.backups.views.Partition(t.Dir); p != nil {
 			all[i].Configs = p.Configs()
@@ -124,7 +124,7 @@ func (o *options) explainBackups(found []target.Target) {
 		o.printOnce("note: including %s, which the last restore point does not have", abridgeNames(slices.Compact(absent)))
 	}
 	if len(older) > 0 {
-		o.printOnce("note: earlier restore points may have other records of %s; select one with --point",
+		o.printOnce("note: the backup has other copies of %s, which may hold other records; see --point",
 			abridgeNames(slices.Compact(older)))
 	}
 	for _, v := range o.backups.views {

@@ -103,6 +103,7 @@ func TestLogToolsReadARestorePoint(t *testing.T) {
 		expectOnBackup(t, catCommitted+"--bootstrap-server", serveBackup(t, d, 0), 0) != want {
 		t.Error("without a point, the records differ from those of the copy")
 	}
+	expectOnBackup(t, "log ls", d.Path+"/orders-*", 0, "orders-0")
 	expectOnBackup(t, "log verify", d.Path, 0, "OK: 1 partition")
 	expectOnBackup(t, "log repair --apply", d.Path+"/copies/1/orders-0", 2, "holds a backup")
 	expectOnBackup(t, "log ls --point 4", d.Path, 2, "no restore point 4")

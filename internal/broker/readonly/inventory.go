@@ -62,6 +62,7 @@ func Find(fsys vfs.FS, nw network.Network, paths []string, point int, properties
 	if err != nil {
 		return nil, fmt.Errorf("serve read-only: %w", err)
 	}
+	paths = backups.Expand(paths)
 	f := &Inventory{base: fsys, fs: vfs.Overlay(fsys), log: log, given: paths,
 		partitionDirs: map[string][]logdir.PartitionDir{}, paths: map[kafka.TopicPartition]string{},
 		ids: map[string]kafka.UUID{}, idFrom: map[string]string{}, nodeID: -1,

@@ -44,7 +44,8 @@ func (l Log) copyFiles() (viewFiles, error) {
 		}
 		segments = append(segments, s)
 	}
-	if indexed == 0 || unindexed > maxUnindexedBytes {
+	if len(segments) == 0 || indexed == 0 && unindexed > smallSegmentBytes*int64(len(segments)) ||
+		unindexed > maxUnindexedBytes {
 		return nil, nil
 	}
 	b := newLogBuilder(time.Time{})

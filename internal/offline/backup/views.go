@@ -3,6 +3,7 @@ package backup
 import (
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/logdir"
@@ -16,7 +17,7 @@ func Enclosing(fsys vfs.FS, paths []string) (roots []string) {
 		if _, _, isFile := layout.ParseFile(filepath.Base(path)); isFile {
 			path = filepath.Dir(path)
 		}
-		if _, named := layout.PartitionDirAt(path); named && !logdir.IsBackupRoot(fsys, path) {
+		if _, named := layout.PartitionDirAt(path); (named || isPattern(path)) && !logdir.IsBackupRoot(fsys, path) {
 			path = filepath.Join(path, "..")
 		}
 		if !slices.Contains(roots, path) && logdir.IsBackupRoot(fsys, path) {
@@ -42,6 +43,30 @@ func (vs *Views) Mount(fsys vfs.FS, paths []string, point int) (vfs.FS, error) {
 		*vs, fsys = append(*vs, v), v
 	}
 	return fsys, nil
+}
+
+func isPattern(path string) bool { return strings.ContainsAny(filepath.Base(path), "*?[") }
+
+// Expand replaces patterns such as /backup/orders-*, which a shell cannot match with the directories of a view.
+func (vs Views) Expand(paths []string) (all []string) {
+	for _, path := range paths {
+		before := len(all)
+		dir, pattern := filepath.Split(filepath.Clean(path))
+		for _, v := range vs {
+			if !isPattern(path) || v.absolute(dir) != v.Root {
+				continue
+			}
+			for _, p := range v.Partitions {
+				if matches, _ := filepath.Match(pattern, p.Name.String()); matches {
+					all = append(all, dir+p.Name.String())
+				}
+			}
+		}
+		if len(all) == before {
+			all = append(all, path)
+		}
+	}
+	return all
 }
 
 // Partition returns the partition that one of the views shows in a directory, or nil.
