@@ -41,7 +41,7 @@ func (l *Log) Find(ctx context.Context, q Query) iter.Seq2[Record, error] {
 			return
 		}
 		visit := func(b *commitlog.Batch, r *record.Record) bool {
-			return b.IsControl() || b.Aborted || yield(cloneRecord(r), nil)
+			return b.Aborted || yield(cloneRecord(r), nil)
 		}
 		for {
 			from := s.From
@@ -58,6 +58,7 @@ func (l *Log) newSearch(ctx context.Context, q Query) (s logsearch.Search, err e
 		return s, err
 	}
 	s.Filter = filter.Offsets(l.StartOffset(), l.EndOffset())
+	s.SkipMarkers = true
 	if q.Key != nil {
 		s.Keys = [][]byte{q.Key}
 	}

@@ -126,6 +126,7 @@ func (l *Log) Flush() error {
 }
 
 // OffsetForTime returns the first record, in offset order, whose time is t or later. It returns false if there is none.
+// Like ListOffsets, it can return a transaction marker, which has the broker's time; [Log.Find] ignores those.
 // It can fail with [ErrClosed] or an I/O error.
 func (l *Log) OffsetForTime(t time.Time) (Found, bool, error) {
 	found, ok, err := l.reader.OffsetForTime(t.UnixMilli(), l.EndOffset(), nil)

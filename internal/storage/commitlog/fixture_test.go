@@ -172,6 +172,10 @@ func newBatch(codec record.Codec, pid int64, seq int32, rows []row) []byte {
 	if pid >= 0 {
 		o.ProducerID, o.ProducerEpoch, o.BaseSequence = pid, 0, seq
 	}
+	return buildBatch(o, rows)
+}
+
+func buildBatch(o record.BuilderOptions, rows []row) []byte {
 	b := record.NewBuilder(o)
 	for _, r := range rows {
 		if err := b.Append(r.ts, []byte("k"), []byte(r.value), nil); err != nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sort"
 
+	"tidemark/internal/storage/filter"
 	"tidemark/test/harness/must"
 )
 
@@ -175,7 +176,7 @@ func (m *lookupModel) examine(r *Reader, h histories) {
 		m.checkLookup(m.ask(r, q), r.StartOffset(), h)
 	}
 	for range m.rng.IntN(3) {
-		q := timeSpan{earliest: m.someTime(), from: r.StartOffset(), to: r.EndOffset()}
+		q := timeSpan{earliest: m.someTime(), from: r.StartOffset(), to: r.EndOffset(), skipMarkers: m.rng.IntN(3) > 0}
 		q.latest = max(q.earliest, q.earliest+pick[int64](m.rng, 0, 500, minuteMs, dayMs))
 		switch m.rng.IntN(8) {
 		case 0:
@@ -186,12 +187,17 @@ func (m *lookupModel) examine(r *Reader, h histories) {
 			q.from, q.to = m.someOffset(r), m.someOffset(r)
 		}
 		if err := m.checkSpan(r, q, h); err != nil {
-			m.t.Fatalf("EachStretch%+v: %v", q, err)
+			m.t.Fatalf("EachCandidate%+v: %v", q, err)
 		}
 	}
 }
 
-type timeSpan struct{ earliest, latest, from, to int64 }
+type timeSpan struct {
+	earliest, latest, from, to int64
+	skipMarkers                bool
+}
+
+func (q timeSpan) skips(b scannedBatch) bool { return q.skipMarkers && b.marker }
 
 func (q timeSpan) holds(r row) bool {
 	return q.earliest <= r.ts && r.ts <= q.latest && q.from <= r.offset && r.offset < q.to
@@ -200,7 +206,8 @@ func (q timeSpan) holds(r row) bool {
 // checkSpan checks that the stretches are in order and hold every record of the span.
 func (m *lookupModel) checkSpan(r *Reader, q timeSpan, h histories) error {
 	var stretches []Stretch
-	err := r.EachStretch(q.earliest, q.latest, q.from, q.to, func(s Stretch) error {
+	f := filter.Filter{From: q.from, To: q.to, Earliest: q.earliest, Latest: q.latest, SkipMarkers: q.skipMarkers}
+	_, err := r.EachCandidate(CandidateQuery{Filter: f}, func(s Stretch) error {
 		if n := len(stretches) - 1; n >= 0 &&
 			(s.Segment < stretches[n].Segment || s.Segment == stretches[n].Segment && s.Pos < stretches[n].End) {
 			return fmt.Errorf("%+v follows %+v", s, stretches[n])
@@ -237,7 +244,7 @@ func (m *lookupModel) checkSpan(r *Reader, q timeSpan, h histories) error {
 
 func (q timeSpan) missesAll(batches []scannedBatch) error {
 	for _, b := range batches {
-		if i := slices.IndexFunc(b.rows, q.holds); i >= 0 {
+		if i := slices.IndexFunc(b.rows, q.holds); i >= 0 && !q.skips(b) {
 			return fmt.Errorf("no stretch has the record %+v at position %d", b.rows[i], b.pos)
 		}
 	}
@@ -255,7 +262,7 @@ func (s scannedSegment) checkStretch(one Stretch, batches []scannedBatch, q time
 	}
 	for _, b := range batches {
 		for _, r := range b.rows {
-			if q.holds(r) && (r.offset < one.From || r.offset >= one.To) {
+			if q.holds(r) && !q.skips(b) && (r.offset < one.From || r.offset >= one.To) {
 				return fmt.Errorf("it has the record %+v", r)
 			}
 		}
@@ -268,20 +275,23 @@ func (s scannedSegment) checkStretch(one Stretch, batches []scannedBatch, q time
 		if b.pos < checked+4096 {
 			continue
 		}
-		if checked = b.pos; !s.nearSpan(b, q) {
+		if checked = b.pos; !s.nearSpan(b, q, false) && (q.skipMarkers || !s.nearSpan(b, q, true)) {
 			return fmt.Errorf("no timestamps near position %d overlap the span", b.pos)
 		}
 	}
 	return nil
 }
 
-// nearSpan reports whether the range of the timestamps within two blocks of a batch overlaps the span.
-func (s scannedSegment) nearSpan(b scannedBatch, q timeSpan) bool {
+// nearSpan reports whether the range of the timestamps within two blocks of a batch overlaps the span. That bounds
+// the bytes that a search reads. Data and markers each have their own range.
+func (s scannedSegment) nearSpan(b scannedBatch, q timeSpan, markers bool) bool {
 	const near = 32 << 10
 	i := sort.Search(len(s.batches), func(i int) bool { return s.batches[i].pos+s.batches[i].size > b.pos-near })
-	smallest, largest := b.smallest, b.largest
+	smallest, largest := int64(math.MaxInt64), int64(math.MinInt64)
 	for ; i < len(s.batches) && s.batches[i].pos < b.pos+b.size+near; i++ {
-		smallest, largest = min(smallest, s.batches[i].smallest), max(largest, s.batches[i].largest)
+		if s.batches[i].marker == markers {
+			smallest, largest = min(smallest, s.batches[i].smallest), max(largest, s.batches[i].largest)
+		}
 	}
 	return smallest <= q.latest && largest >= q.earliest
 }

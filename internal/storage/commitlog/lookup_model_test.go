@@ -163,7 +163,8 @@ func (m *lookupModel) write() {
 		m.follower = m.rng.IntN(3) == 0
 	}
 	must.Succeed(m.t, m.appendBytes(m.rng.IntN(m.burstBytes)))
-	m.did("write %s, %+v, follower %v", m.traffic.order.name, m.traffic.sizes, m.follower)
+	m.did("write %s, %+v, transactions %d, follower %v", m.traffic.order.name, m.traffic.sizes,
+		m.traffic.txnBatches, m.follower)
 }
 
 func (m *lookupModel) appendBytes(n int) error {
@@ -175,7 +176,11 @@ func (m *lookupModel) appendBytes(n int) error {
 			m.histories.of(m.log.ActiveBaseOffset()).loose = true
 		} else {
 			batch, _ := m.traffic.batch()
-			info, err = m.log.AppendAsLeader(batch, AppendOptions{})
+			var o AppendOptions
+			if record.Batch(batch).IsControl() {
+				o.Origin = OriginCoordinator
+			}
+			info, err = m.log.AppendAsLeader(batch, o)
 		}
 		if err != nil {
 			return err

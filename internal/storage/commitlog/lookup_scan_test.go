@@ -35,6 +35,7 @@ type scannedBatch struct {
 type scannedRecords struct {
 	rows              []row // without values
 	smallest, largest int64
+	marker            bool
 }
 
 var scanSeed = maphash.MakeSeed()
@@ -112,7 +113,7 @@ func (l *scannedLog) decode(h record.Header, entry []byte) (*scannedRecords, err
 		return r, nil
 	}
 	rows, err := decodeRows(entry, 0)
-	r := &scannedRecords{rows: rows, smallest: math.MaxInt64, largest: math.MinInt64}
+	r := &scannedRecords{rows: rows, smallest: math.MaxInt64, largest: math.MinInt64, marker: h.IsControl()}
 	for i := range rows {
 		rows[i].value = ""
 		r.smallest, r.largest = min(r.smallest, rows[i].ts), max(r.largest, rows[i].ts)

@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 
 	"tidemark/record"
+	"tidemark/test/harness/must"
 )
 
 const (
@@ -19,6 +20,10 @@ type traffic struct {
 	order   timeOrder
 	sizes   batchSizes
 	filler  string
+
+	txnBatches int   // one in so many batches is transactional, or none if it is 0
+	producer   int64 // of the last transactional batch
+	open       []int64
 }
 
 // timeOrder gives the next batch its timestamp.
@@ -31,6 +36,8 @@ var timeOrders = []timeOrder{
 	{"rising", func(t *traffic) int64 { return t.clockMs }},
 	{"replay", func(t *traffic) int64 { return t.clockMs - t.unlessEvery(1500, dayMs) }},
 	{"fast clock", func(t *traffic) int64 { return t.clockMs - t.unlessEvery(200, minuteMs) + minuteMs }},
+	{"catching up", func(t *traffic) int64 { return t.clockMs - dayMs + 1000*int64(t.batches) }},
+	{"ahead", func(t *traffic) int64 { return t.clockMs + 30*minuteMs }},
 	{"late", func(t *traffic) int64 { return t.clockMs - t.rng.Int64N(5*minuteMs) }},
 	{"shuffled", func(t *traffic) int64 { return t.rng.Int64N(2 * t.clockMs) }},
 	{"one far ahead", func(t *traffic) int64 { return t.clockMs - t.unlessEvery(1<<30, dayMs) + dayMs }},
@@ -66,10 +73,14 @@ func newTraffic(rng *rand.Rand) *traffic {
 
 func (t *traffic) changeHabits() {
 	t.order, t.sizes, t.batches = pick(t.rng, timeOrders...), pick(t.rng, allBatchSizes...), 0
+	t.txnBatches = pick(t.rng, 0, 0, 1, 10)
 }
 
-// batch returns the next batch, as a producer sends it, and the number of its records.
+// batch returns the next batch, as a producer or a coordinator sends it, and the number of its records.
 func (t *traffic) batch() ([]byte, int) {
+	if len(t.open) > 2*t.txnBatches || len(t.open) > 0 && t.rng.IntN(t.txnBatches+1) == 0 {
+		return t.marker(), 1
+	}
 	records, valueBytes := t.sizes.records, t.sizes.valueBytes
 	if t.rng.IntN(t.sizes.large) == 0 {
 		records, valueBytes = 200, 3000
@@ -90,5 +101,18 @@ func (t *traffic) batch() ([]byte, int) {
 	if t.rng.IntN(min(t.sizes.large*2, 100)) == 0 { // few, because compression takes most of the test's time
 		codec = pick(t.rng, record.Gzip, record.Snappy, record.LZ4, record.Zstd)
 	}
-	return newBatch(codec, -1, 0, rows), len(rows)
+	o := record.DefaultBuilderOptions()
+	if o.Codec = codec; t.txnBatches > 0 && t.rng.IntN(t.txnBatches) == 0 {
+		t.producer++ // a new producer has no sequence number that a truncation could invalidate
+		t.open = append(t.open, t.producer)
+		o.ProducerID, o.ProducerEpoch, o.BaseSequence, o.Transactional = t.producer, 0, 0, true
+	}
+	return buildBatch(o, rows), len(rows)
+}
+
+// marker commits or aborts the oldest transaction, at the broker's time.
+func (t *traffic) marker() []byte {
+	o := record.DefaultBuilderOptions()
+	o.ProducerID, o.ProducerEpoch, t.open = t.open[0], 0, t.open[1:]
+	return must.Value(record.EndTxnMarker(o, t.clockMs, record.EndTxn{Commit: t.rng.IntN(4) > 0}))
 }

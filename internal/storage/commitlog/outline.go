@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"tidemark/internal/storage/segment"
+	"tidemark/internal/storage/summary"
 	"tidemark/vfs"
 )
 
@@ -37,6 +38,23 @@ func (v *logView) outline() ([]SegmentOutline, error) {
 		}
 	}
 	return out, nil
+}
+
+// DataOutline is [segment.Segment.DataOutline] for the local segment with a base offset. It returns [ErrClosed] if that
+// segment has been removed.
+func (r *Reader) DataOutline(base int64) ([]summary.Block, error) {
+	v := r.view.Load()
+	i := max(v.floor(base), 0)
+	s := v.segments[i]
+	if s.BaseOffset() != base || !r.acquire(v, s) {
+		return nil, ErrClosed
+	}
+	defer s.Release()
+	end, err := v.endOf(i)
+	if err != nil {
+		return nil, err
+	}
+	return s.DataOutline(end)
 }
 
 // FS returns the file system as the log sees it, which includes the indexes that were rebuilt in memory.

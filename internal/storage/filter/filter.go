@@ -19,6 +19,9 @@ type Filter struct {
 	Earliest, Latest int64
 	// Keys, unless it is empty, selects the records that have one of these keys.
 	Keys [][]byte
+	// SkipMarkers excludes control batches. They have the broker's time, so a time range may otherwise match in every part
+	// of a log. Only [Filter.MayHold] can apply this condition.
+	SkipMarkers bool
 }
 
 // Offsets selects all records in [from, to).
@@ -41,7 +44,7 @@ func (f *Filter) matchesTime(ms int64) bool {
 // MayHold reports whether, judging by its header, a batch can have a matching record. A compressed message of magic 0
 // or 1 stores only its last offset.
 func (f *Filter) MayHold(h *record.Header) bool {
-	if h.LastOffset < f.From || h.Count >= 0 && h.BaseOffset >= f.To {
+	if h.LastOffset < f.From || h.Count >= 0 && h.BaseOffset >= f.To || f.SkipMarkers && h.IsControl() {
 		return false
 	}
 	if summary.HasOneTimestamp(h) {

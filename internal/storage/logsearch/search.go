@@ -34,7 +34,7 @@ const maxReadBytes = 64 << 10
 
 var errPaused = errors.New("the search is paused")
 
-// Run calls fn for each match in log order, including markers and aborted records, and pauses when fn returns false.
+// Run calls fn for each match in log order, including aborted records, and pauses when fn returns false.
 //
 // It checks ctx and MaxWork only after a batch or a segment, so every call makes progress even if the indexes are slow
 // to load. After a corruption error, From is past the corrupt range, so that the search can continue.
@@ -104,7 +104,7 @@ func (s *Search) readBatch(b *commitlog.Batch, fn Visitor) error {
 		if err != nil {
 			return err
 		}
-		matches := s.Matches(one)
+		matches := s.Matches(one) && (!s.SkipMarkers || !b.IsControl())
 		s.From = one.Offset + 1
 		s.Work += int64(len(one.Key) + len(one.Value))
 		if matches && !fn(b, one) {

@@ -49,7 +49,7 @@ type backend interface {
 	lastModified() (time.Time, error)
 	maxTimestamp(end int64) (TimestampOffset, bool, error)
 	quickEnd(end int64) (next, pos int64, err error)
-	stretches(earliest, latest int64, whole Stretch, stats *IndexStats) ([]Stretch, error)
+	stretches(q summary.Query, whole Stretch, stats *IndexStats) ([]Stretch, error)
 }
 
 // localSegment is the backend of a segment in a partition directory. Its longer methods are next to their callers.

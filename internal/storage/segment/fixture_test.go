@@ -3,12 +3,14 @@ package segment
 import (
 	"bytes"
 	"errors"
+	"math"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
 
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/summary"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -251,6 +253,6 @@ func (s *Segment) OffsetForTime(ts, from, end int64, trace *Trace) (TimestampOff
 	if trace == nil {
 		trace = new(Trace)
 	}
-	m, err := searchSegment(Candidate{Segment: s, From: from, End: end}, ts, trace)
+	m, err := searchSegment(s, summary.Query{Earliest: ts, Latest: math.MaxInt64, From: from}, end, trace)
 	return m.TimestampOffset, m.ok, err
 }

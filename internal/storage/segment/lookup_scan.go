@@ -57,7 +57,7 @@ func (l *timeLookup) scan(sc *scanner, r *scanRange) error {
 		if h.LastOffset >= l.s.clip && !r.entry.unconfirmed {
 			break // the rest of this remote segment is not part of the log
 		}
-		if (h.MaxTimestamp >= l.q.Earliest || l.s.hasDoubtfulTimestamp(&h)) && h.LastOffset >= l.q.From {
+		if (h.MaxTimestamp >= l.q.Earliest || l.s.hasDoubtfulTimestamp(&h)) && h.LastOffset >= l.q.From && !l.q.Skips(&h) {
 			// The record is in this batch, unless the batch is corrupt or empty, or its matches are deleted.
 			if found, ok, err := l.s.searchBatch(sc, l.q); ok || err != nil {
 				if err := l.s.confirmHeader(&h, sc.Pos(), l.end, expected); err != nil {

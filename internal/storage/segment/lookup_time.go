@@ -19,7 +19,8 @@ func OffsetForTime(ts int64, pick func() (Candidate, bool, error), trace *Trace)
 			return TimestampOffset{}, false, err
 		}
 		// searchSegment calls searchOnce for steps 2 to 4. The first candidate nearly always has the record.
-		if m, err := searchSegment(candidate, ts, trace); m.ok || err != nil {
+		q := summary.Query{Earliest: ts, Latest: math.MaxInt64, From: candidate.From}
+		if m, err := searchSegment(candidate.Segment, q, candidate.End, trace); m.ok || err != nil {
 			return m.TimestampOffset, m.ok, err
 		}
 	}
@@ -55,9 +56,8 @@ func (l *timeLookup) searchOnce() error {
 }
 
 // searchSegment calls searchOnce, and repeats it if an index or the summary turns out to be corrupt.
-func searchSegment(c Candidate, ts int64, trace *Trace) (match, error) {
-	s := c.Segment
-	l := timeLookup{s: s, q: summary.Query{Earliest: ts, Latest: math.MaxInt64, From: c.From}, end: c.End, trace: trace}
+func searchSegment(s *Segment, q summary.Query, end int64, trace *Trace) (match, error) {
+	l := timeLookup{s: s, q: q, end: end, trace: trace}
 	before := s.summary.builtBytes() // a check of the indexes may build the summary too
 	err := l.searchOnce()
 	for errors.Is(err, errRestart) {

@@ -207,7 +207,8 @@ func (s *RemoteSegment) maxTimestamp(end int64) (TimestampOffset, bool, error) {
 			continue
 		}
 		if err == nil && largest >= 0 {
-			m, err = searchSegment(Candidate{Segment: s.Segment, From: s.base, End: end}, largest, new(Trace))
+			q := summary.Query{Earliest: largest, Latest: math.MaxInt64, From: s.base}
+			m, err = searchSegment(s.Segment, q, end, new(Trace))
 		}
 		if err != nil {
 			return TimestampOffset{}, false, err

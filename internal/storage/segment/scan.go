@@ -104,10 +104,10 @@ const (
 	readAheadBytes  = 64 << 10
 )
 
-// readAhead fetches the headers of many small batches with one read.
+// readAhead fetches the headers of many small batches with one read. A marker is small even among large batches.
 func (sc *scanner) readAhead() error {
 	if !sc.opts.whole || sc.End()+record.HeaderSize <= sc.ahead || sc.End() >= sc.end || sc.Err() != nil ||
-		sc.Batches() == 0 || sc.Header().SizeBytes > closeBatchBytes {
+		sc.Batches() == 0 || sc.Header().SizeBytes > closeBatchBytes || new(sc.Header()).IsControl() {
 		return nil
 	}
 	sc.ahead = sc.End() + readAheadBytes

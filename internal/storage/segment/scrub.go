@@ -101,7 +101,7 @@ func (r *Recheck) start(size int64) (err error) {
 	if err != nil {
 		return err
 	}
-	if size > smallLogBytes && !isExact(s.summary.peek(s)) {
+	if size > smallLogBytes && s.canImprove(s.summary.peek(s), size) {
 		r.summary = summary.New(s.base)
 	}
 	r.txns, err = s.startTxnCheck()

@@ -51,7 +51,8 @@ func (s *Segment) Stretches(f filter.Filter, end, next int64, stats *IndexStats)
 			return found, err
 		}
 	}
-	found, err := s.backend.stretches(f.Earliest, f.Latest, whole, stats)
+	q := summary.Query{Earliest: f.Earliest, Latest: f.Latest, SkipMarkers: f.SkipMarkers}
+	found, err := s.backend.stretches(q, whole, stats)
 	if len(f.Keys) > 0 && len(found) > 0 {
 		stats.WithoutKeyIndex++
 	}
@@ -59,8 +60,8 @@ func (s *Segment) Stretches(f filter.Filter, end, next int64, stats *IndexStats)
 }
 
 // stretches joins adjacent blocks of the timestamp summary, and falls back to the indexes.
-func (s localSegment) stretches(earliest, latest int64, whole Stretch, stats *IndexStats) ([]Stretch, error) {
-	if earliest == math.MinInt64 && latest == math.MaxInt64 {
+func (s localSegment) stretches(q summary.Query, whole Stretch, stats *IndexStats) ([]Stretch, error) {
+	if q.Earliest == math.MinInt64 && q.Latest == math.MaxInt64 {
 		return []Stretch{whole}, nil
 	}
 	var found []Stretch
@@ -73,42 +74,45 @@ func (s localSegment) stretches(earliest, latest int64, whole Stretch, stats *In
 		return true
 	}
 	sum := s.summary.peek(s)
-	if s.summary.eachBlock(sum, summary.Query{Earliest: earliest, Latest: latest}, whole.End, &stats.BytesRead, join) {
+	if s.summary.eachBlock(sum, q, whole.End, &stats.BytesRead, join) {
 		stats.Summaries++
 		stats.BytesRead += sum.DirectoryBytes()
 		return found, nil
 	}
-	return s.stretchesByIndexes(earliest, whole, stats)
+	return s.stretchesByIndexes(q, whole, stats)
 }
 
-// stretchesByIndexes can skip only the batches before the first record with a timestamp ≥ earliest.
-func (s *Segment) stretchesByIndexes(earliest int64, whole Stretch, stats *IndexStats) ([]Stretch, error) {
+// stretchesByIndexes can skip only the batches before the first record with a timestamp ≥ q.Earliest.
+func (s *Segment) stretchesByIndexes(q summary.Query, whole Stretch, stats *IndexStats) ([]Stretch, error) {
 	// Reading the first header avoids checking the indexes of the segments after the one in which the time range begins.
 	h, ok, err := s.headerAt(0, whole.End)
-	if err != nil || earliest < 0 || ok && h.MaxTimestamp >= earliest { // the time index has nothing below 0
+	beginsInRange := ok && h.MaxTimestamp >= q.Earliest && !q.Skips(&h)
+	if err != nil || beginsInRange || q.Earliest < 0 { // the time index has nothing below 0
 		return []Stretch{whole}, err
 	}
-	if largest, err := s.LargestTimestamp(); err != nil || largest < earliest {
+	if largest, err := s.LargestTimestamp(); err != nil || largest < q.Earliest {
 		return nil, err
 	}
-	return s.stretchFrom(earliest, whole.End, whole, stats)
+	return s.stretchFrom(q, whole.End, whole, stats)
 }
 
-// stretches skips the search, and its requests, if the previous segment already has a timestamp ≥ earliest.
-func (s *RemoteSegment) stretches(earliest, _ int64, whole Stretch, stats *IndexStats) (found []Stretch, err error) {
+// stretches skips the search, and its requests, if the previous segment already has a timestamp ≥ q.Earliest.
+func (s *RemoteSegment) stretches(q summary.Query, whole Stretch, stats *IndexStats) (found []Stretch, err error) {
 	if whole.End, whole.To, err = s.extent(whole.End, whole.To); err != nil || whole.End == 0 {
 		return nil, err
 	}
-	if earliest < 0 || s.earlier() >= earliest {
+	if q.Earliest < 0 || s.earlier() >= q.Earliest {
 		return []Stretch{whole}, nil
 	}
-	return s.stretchFrom(earliest, s.meta.SizeBytes, whole, stats)
+	q.SkipMarkers = false // a scan past the markers would download as much as the caller does, in smaller requests
+	return s.stretchFrom(q, s.meta.SizeBytes, whole, stats)
 }
 
-// stretchFrom narrows a stretch so that it starts at the first record with a timestamp ≥ earliest.
-func (s *Segment) stretchFrom(earliest, end int64, whole Stretch, stats *IndexStats) ([]Stretch, error) {
+// stretchFrom narrows a stretch so that it starts at the first record with a timestamp ≥ q.Earliest.
+func (s *Segment) stretchFrom(q summary.Query, end int64, whole Stretch, stats *IndexStats) ([]Stretch, error) {
 	var trace Trace
-	m, err := searchSegment(Candidate{Segment: s, End: end}, earliest, &trace)
+	q.Latest = math.MaxInt64
+	m, err := searchSegment(s, q, end, &trace)
 	stats.TimeIndexes++
 	stats.BytesRead += trace.BytesScanned + trace.SummarizedBytes
 	if err != nil || !m.ok {

@@ -153,3 +153,23 @@ func isExact(sum *summary.Summary) bool {
 	smallest, _ := sum.Bounds()
 	return smallest != summary.Unknown
 }
+
+// canImprove reports whether a summary from the records in the first end bytes would let searches skip more than sum,
+// which may be nil. Before data format 7, markers counted as data, which the first marker of a transactional log shows.
+func (s *Segment) canImprove(sum *summary.Summary, end int64) bool {
+	if !isExact(sum) {
+		return true
+	}
+	sc := s.scan(0, end, scanOptions{mayBeTorn: true})
+	defer sc.close()
+	for sc.next() {
+		switch h := sc.Header(); {
+		case !h.IsTransactional():
+			return false
+		case h.IsControl() && h.Count > 0:
+			b, _ := s.blockOf(sum, h.BaseOffset)
+			return !b.HasMarkers
+		}
+	}
+	return false
+}

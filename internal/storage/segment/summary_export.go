@@ -15,7 +15,8 @@ func (s *Segment) LacksExactSummary() (bool, error) {
 	}
 	sum := s.summary.peek(s)
 	all := summary.Query{Earliest: math.MinInt64, Latest: math.MaxInt64}
-	return !isExact(sum) || sum.Search(s.summary.handle(), all, func(summary.Block) bool { return true }) != nil, nil
+	return s.canImprove(sum, size) ||
+		sum.Search(s.summary.handle(), all, func(summary.Block) bool { return true }) != nil, nil
 }
 
 // EncodeSummary reads all records and returns the content of a summary file, for an offline tool to write.
@@ -33,4 +34,23 @@ func (s *Segment) EncodeSummary() ([]byte, error) {
 		return nil, err
 	}
 	return sum.Encode(fingerprint)
+}
+
+// DataOutline returns the [summary.Summary.Outline] of at least the first end bytes, or nil if the time index shows the
+// time of the data well enough. It builds a missing summary.
+func (s *Segment) DataOutline(end int64) (_ []summary.Block, err error) {
+	sum := s.summary.peek(s)
+	if sum == nil {
+		if sum, err = s.buildSummary(end); sum == nil || err != nil {
+			return nil, err
+		}
+	}
+	if _, largest := sum.Bounds(); largest > math.MinInt64 && !sum.MarkersAhead() {
+		return nil, nil
+	}
+	blocks, err := sum.Outline(s.summary.handle())
+	if err != nil {
+		s.summary.discard(sum, err)
+	}
+	return blocks, err
 }

@@ -1,7 +1,6 @@
 package summary
 
 import (
-	"encoding/binary"
 	"math"
 
 	"tidemark/record"
@@ -25,6 +24,7 @@ type Batch struct {
 	Pos                    int64
 	BaseOffset, LastOffset int64
 	Smallest, Largest      int64 // ms; Smallest may be Unknown
+	Marker                 bool  // a control batch, which has the broker's time
 }
 
 // HasOneTimestamp reports whether a header shows that all records of its batch have the largest timestamp. Otherwise it
@@ -35,7 +35,8 @@ func HasOneTimestamp(h *record.Header) bool {
 
 // BatchOf describes a batch using only its header.
 func BatchOf(h record.Header, pos int64) Batch {
-	b := Batch{Pos: pos, BaseOffset: h.BaseOffset, LastOffset: h.LastOffset, Smallest: Unknown, Largest: h.MaxTimestamp}
+	b := Batch{Pos: pos, BaseOffset: h.BaseOffset, LastOffset: h.LastOffset, Smallest: Unknown, Largest: h.MaxTimestamp,
+		Marker: h.IsControl()}
 	switch {
 	case h.Magic >= 2 && h.Count == 0: // compaction keeps the timestamp of a batch that it has emptied
 		b.Smallest, b.Largest = math.MaxInt64, math.MinInt64
@@ -45,49 +46,27 @@ func BatchOf(h record.Header, pos int64) Batch {
 	return b
 }
 
-// block holds the timestamp range of consecutive batches. It starts at pos and offset, and ends where the next block
-// starts.
-type block struct {
-	pos, offset       int64
-	smallest, largest int64
+// timeRange is the timestamps [smallest, largest].
+type timeRange struct{ smallest, largest int64 }
+
+var emptyRange = timeRange{math.MaxInt64, math.MinInt64}
+
+func (r timeRange) union(other timeRange) timeRange {
+	return timeRange{min(r.smallest, other.smallest), max(r.largest, other.largest)}
 }
 
-func emptyBlock(pos, offset int64) block {
-	return block{pos: pos, offset: offset, smallest: math.MaxInt64, largest: math.MinInt64}
+// block holds the timestamp ranges of consecutive batches. It starts at pos and offset, and ends where the next block
+// starts. In a block that was stored in the plain encoding, data includes the markers.
+type block struct {
+	pos, offset   int64
+	data, markers timeRange
 }
+
+func emptyBlock(pos, offset int64) block { return block{pos, offset, emptyRange, emptyRange} }
 
 // beyond is a sentinel that follows the last block, which has no fixed end while the log grows.
 var beyond = emptyBlock(math.MaxInt64, math.MaxInt64)
 
-func (b *block) widen(smallest, largest int64) {
-	b.smallest, b.largest = min(b.smallest, smallest), max(b.largest, largest)
-}
-
-func (b block) appendTo(dst []byte) []byte {
-	for _, n := range [...]int64{b.pos, b.offset, b.smallest, b.largest} {
-		dst = binary.BigEndian.AppendUint64(dst, uint64(n))
-	}
-	return dst
-}
-
-// blocks is a run of encoded blocks, such as a page.
-type blocks []byte
-
-func (p blocks) len() int { return len(p) / blockSize }
-
-func (p blocks) at(i int) block {
-	b, be := p[i*blockSize:][:blockSize], binary.BigEndian
-	return block{
-		pos: int64(be.Uint64(b)), offset: int64(be.Uint64(b[8:])),
-		smallest: int64(be.Uint64(b[16:])), largest: int64(be.Uint64(b[24:])),
-	}
-}
-
-// widened returns b with its timestamp range extended to cover all blocks in p.
-func (p blocks) widened(b block) block {
-	for i := range p.len() {
-		one := p.at(i)
-		b.widen(one.smallest, one.largest)
-	}
-	return b
+func (b *block) widen(other block) {
+	b.data, b.markers = b.data.union(other.data), b.markers.union(other.markers)
 }

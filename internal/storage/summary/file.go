@@ -17,15 +17,15 @@ import (
 //	│ 4096      │ 36: the directory      │ 32        │ 68     │
 //	└───────────┴────────────────────────┴───────────┴────────┘
 //
-// A block describes consecutive batches by their position, first offset, and smallest and largest timestamp. A page is
-// 128 blocks.
+// A page is 128 blocks; see block_encoding.go.
 
 // footer ends the file.
 type footer struct {
 	Fingerprint
 	Next          int64  // the offset after the last batch
 	Pages, Blocks uint32 // n and m in the diagram
-	Magic         [8]byte
+	Magic         [7]byte
+	Kind          kind
 	Sum           uint32 // CRC-32C from the directory up to here
 }
 
@@ -54,7 +54,7 @@ const (
 )
 
 var (
-	magic      = [8]byte{'T', 'M', 'B', 'L', 'O', 'C', 'K', 1}
+	magic      = [7]byte{'T', 'M', 'B', 'L', 'O', 'C', 'K'}
 	footerSize = binary.Size(footer{})
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -111,11 +111,11 @@ func (s *Summary) encodeRest(fingerprint Fingerprint) (at int64, rest []byte, er
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, e := range s.directory {
-		rest = binary.BigEndian.AppendUint32(e.appendTo(rest), e.sum)
+		rest = binary.BigEndian.AppendUint32(e.appendTo(rest, s.base), e.sum)
 	}
-	rest, err = binary.Append(s.open.appendTo(append(rest, s.tail...)), binary.BigEndian, footer{
+	rest, err = binary.Append(s.open.appendTo(append(rest, s.tail...), s.base), binary.BigEndian, footer{
 		Fingerprint: fingerprint, Next: s.next,
-		Pages: uint32(len(s.directory)), Blocks: uint32(s.tail.len() + 1), Magic: magic,
+		Pages: uint32(len(s.directory)), Blocks: uint32(s.tail.len() + 1), Magic: magic, Kind: s.kind,
 	})
 	if err != nil {
 		return 0, nil, err
@@ -144,13 +144,13 @@ func Read(file io.ReaderAt, size int64) (*Summary, Fingerprint, error) {
 	if crc32.Checksum(rest, castagnoli) != f.Sum {
 		return nil, Fingerprint{}, errChecksum
 	}
-	s := &Summary{directory: make([]entry, f.Pages), lastPos: f.LastPos, next: f.Next}
+	s := &Summary{base: f.BaseOffset, directory: make([]entry, f.Pages), lastPos: f.LastPos, next: f.Next, kind: f.Kind}
 	for i := range s.directory {
-		s.directory[i] = entry{blocks(rest).at(0), binary.BigEndian.Uint32(rest[blockSize:])}
+		s.directory[i] = entry{blocks(rest).at(0, s.base), binary.BigEndian.Uint32(rest[blockSize:])}
 		rest = rest[entrySize:]
 	}
 	closed := int(f.Blocks) - 1
-	s.tail, s.open = slices.Clone(rest[:closed*blockSize]), blocks(rest).at(closed)
+	s.tail, s.open = slices.Clone(rest[:closed*blockSize]), blocks(rest).at(closed, s.base)
 	return s, f.Fingerprint, nil
 }
 
@@ -166,7 +166,8 @@ func decodeFooter(b []byte, size int64) (footer, error) {
 	if _, err := binary.Decode(b, binary.BigEndian, &f); err != nil {
 		return f, err
 	}
-	if f.Magic != magic || f.Pages > maxPages || f.Blocks == 0 || f.Blocks > pageBlocks ||
+	if f.Magic != magic || f.Kind < withoutMarkers || f.Kind > withMarkersAhead ||
+		f.Pages > maxPages || f.Blocks == 0 || f.Blocks > pageBlocks ||
 		size != int64(f.Pages)*(pageSize+entrySize)+int64(f.Blocks)*blockSize+int64(footerSize) {
 		return f, errIncomplete
 	}

@@ -3,24 +3,40 @@ package summary
 import (
 	"io"
 	"sync"
+
+	"tidemark/record"
 )
 
 // Query selects the records with a timestamp in [Earliest, Latest] and an offset of at least From.
-type Query struct{ Earliest, Latest, From int64 }
+type Query struct {
+	Earliest, Latest, From int64
+	SkipMarkers            bool // only the timestamps of data count
+}
 
 // Matches reports whether a record is selected.
 func (q Query) Matches(offset, timestamp int64) bool {
 	return q.Earliest <= timestamp && timestamp <= q.Latest && offset >= q.From
 }
 
-func (q Query) overlaps(b, next block) bool {
-	return b.largest >= q.Earliest && b.smallest <= q.Latest && next.offset > q.From
+// Skips reports whether q excludes a batch whatever its timestamps are.
+func (q Query) Skips(h *record.Header) bool { return q.SkipMarkers && h.IsControl() }
+
+func (q Query) overlapsRange(r timeRange) bool {
+	return r.largest >= q.Earliest && r.smallest <= q.Latest
 }
 
-// Block is the location of a group of consecutive batches. For the last block, End and To are math.MaxInt64.
+func (q Query) overlapsTime(b *block) bool {
+	return q.overlapsRange(b.data) || !q.SkipMarkers && q.overlapsRange(b.markers)
+}
+
+func (q Query) overlaps(b, next block) bool { return q.overlapsTime(&b) && next.offset > q.From }
+
+// Block describes a group of consecutive batches. For the last block, End and To are math.MaxInt64.
 type Block struct {
-	Pos, End int64 // the batches begin at positions in [Pos, End)
-	From, To int64 // the records have offsets in [From, To)
+	Pos, End    int64 // the batches begin at positions in [Pos, End)
+	From, To    int64 // the records have offsets in [From, To)
+	LargestData int64 // the largest timestamp of the data, or math.MinInt64
+	HasMarkers  bool  // the block has markers, and keeps their timestamps separately
 }
 
 var buffers = sync.Pool{New: func() any { return new([pageSize]byte) }}
@@ -36,9 +52,9 @@ func (s *Summary) Search(file io.ReaderAt, q Query, fn func(Block) bool) error {
 			return err
 		}
 		for i := range content.len() {
-			b, next := content.at(i), p.after
+			b, next := content.at(i, s.base), p.after
 			if i+1 < content.len() {
-				next = content.at(i + 1)
+				next = content.at(i+1, s.base)
 			}
 			if q.overlaps(b, next) && !fn(between(b, next)) {
 				return nil
@@ -54,7 +70,8 @@ func (s *Summary) Search(file io.ReaderAt, q Query, fn func(Block) bool) error {
 }
 
 func between(b, next block) Block {
-	return Block{Pos: b.pos, End: next.pos, From: b.offset, To: next.offset}
+	return Block{Pos: b.pos, End: next.pos, From: b.offset, To: next.offset,
+		LargestData: b.data.largest, HasMarkers: b.markers != emptyRange}
 }
 
 // nextPage returns the first full page at or after i that may match q, or else the last, partial page.
@@ -62,7 +79,7 @@ func (s *Summary) nextPage(q Query, i int) page {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for ; i < len(s.directory); i++ {
-		if e := &s.directory[i]; e.largest >= q.Earliest && q.overlaps(e.block, s.firstOf(i+1)) {
+		if q.overlapsTime(&s.directory[i].block) && s.firstOf(i+1).offset > q.From {
 			break
 		}
 	}

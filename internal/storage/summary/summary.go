@@ -13,6 +13,8 @@ import (
 // goroutine at a time may change it or write it to its file. Any number may search it meanwhile, and none of them holds
 // a lock during I/O.
 type Summary struct {
+	base int64 // the base offset of the segment
+
 	mu        locks.Mutex
 	directory []entry  // one entry per full page
 	unwritten []blocks // the last full pages, which are not in the file yet
@@ -20,6 +22,8 @@ type Summary struct {
 	open      block    // the last block, which is still growing
 	lastPos   int64    // position of the last batch
 	next      int64    // the offset after the last batch
+	previous  Batch    // the argument of the last call of Add
+	kind      kind
 }
 
 // entry describes a full page.
@@ -30,7 +34,7 @@ type entry struct {
 
 // New returns the summary of an empty segment.
 func New(baseOffset int64) *Summary {
-	return &Summary{open: emptyBlock(0, baseOffset), next: baseOffset}
+	return &Summary{base: baseOffset, open: emptyBlock(0, baseOffset), next: baseOffset, kind: withoutMarkers}
 }
 
 // Add accounts for the next batch. It reports whether that has filled a page, which [Summary.WritePages] can move out
@@ -44,16 +48,21 @@ func (s *Summary) Add(b Batch) (filled bool) {
 		// and the batch before may be corrupt.
 		s.open = emptyBlock(b.Pos, min(s.next, b.BaseOffset))
 	}
-	s.open.widen(b.Smallest, b.Largest)
+	times := &s.open.data
+	if b.Marker {
+		times = &s.open.markers
+	}
+	*times = times.union(timeRange{b.Smallest, b.Largest})
+	s.kind, s.previous = max(s.kind, kindOf(s.previous, b)), b
 	s.lastPos, s.next = b.Pos, b.LastOffset+1
 	return filled
 }
 
 func (s *Summary) closeBlock() (filled bool) {
-	if s.tail = s.open.appendTo(s.tail); s.tail.len() < pageBlocks {
+	if s.tail = s.open.appendTo(s.tail, s.base); s.tail.len() < pageBlocks {
 		return false
 	}
-	s.directory = append(s.directory, entry{s.tail.widened(s.tail.at(0)), crc32.Checksum(s.tail, castagnoli)})
+	s.directory = append(s.directory, entry{s.tail.widened(s.tail.at(0, s.base)), crc32.Checksum(s.tail, castagnoli)})
 	s.unwritten, s.tail = append(s.unwritten, s.tail), nil
 	return true
 }
@@ -68,11 +77,11 @@ func (s *Summary) Truncate(file io.ReaderAt, size int64) (pos int64, err error) 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if n := s.tail.len(); n > 0 && s.open.pos >= size {
-		i := max(sort.Search(n, func(i int) bool { return s.tail.at(i).pos >= size })-1, 0)
-		s.open, s.tail = s.tail.at(i), slices.Clip(s.tail[:i*blockSize])
+		i := max(sort.Search(n, func(i int) bool { return s.tail.at(i, s.base).pos >= size })-1, 0)
+		s.open, s.tail = s.tail.at(i, s.base), slices.Clip(s.tail[:i*blockSize])
 	}
 	s.open = emptyBlock(s.open.pos, s.open.offset)
-	s.lastPos, s.next = s.open.pos, s.open.offset
+	s.lastPos, s.next, s.previous = s.open.pos, s.open.offset, Batch{}
 	return s.open.pos, nil
 }
 
@@ -105,7 +114,7 @@ func (s *Summary) firstOf(i int) block {
 	case i < len(s.directory):
 		return s.directory[i].block
 	case len(s.tail) > 0:
-		return s.tail.at(0)
+		return s.tail.at(0, s.base)
 	}
 	return s.open
 }
@@ -117,15 +126,15 @@ func (s *Summary) Blocks() int {
 	return len(s.directory)*pageBlocks + s.tail.len() + 1
 }
 
-// Bounds returns the smallest timestamp of all records, which may be [Unknown], and the largest.
+// Bounds returns the smallest timestamp of the data, which may be [Unknown], and the largest.
 func (s *Summary) Bounds() (smallest, largest int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all := s.tail.widened(s.open)
 	for _, e := range s.directory {
-		all.widen(e.smallest, e.largest)
+		all.widen(e.block)
 	}
-	return all.smallest, all.largest
+	return all.data.smallest, all.data.largest
 }
 
 // LastPos returns the position of the last batch.

@@ -44,14 +44,17 @@ func search(s *Summary, file vfs.File, q Query) (found []Block, err error) {
 func wantBlocks(batches []Batch, q Query) (want []Block) {
 	for rest, from := batches, int64(0); len(rest) > 0; {
 		b, n := Block{Pos: rest[0].Pos, End: math.MaxInt64, From: from, To: math.MaxInt64}, 0
-		smallest, largest := int64(math.MaxInt64), int64(math.MinInt64)
+		ranges := map[bool]timeRange{false: emptyRange, true: emptyRange}
 		for ; n < len(rest) && rest[n].Pos-b.Pos < BlockBytes; n++ {
-			smallest, largest = min(smallest, rest[n].Smallest), max(largest, rest[n].Largest)
+			one, r := rest[n], ranges[rest[n].Marker]
+			ranges[one.Marker] = timeRange{min(r.smallest, one.Smallest), max(r.largest, one.Largest)}
 		}
+		b.LargestData, b.HasMarkers = ranges[false].largest, ranges[true] != emptyRange
+		touches := func(r timeRange) bool { return r.largest >= q.Earliest && r.smallest <= q.Latest }
 		if from, rest = rest[n-1].LastOffset+1, rest[n:]; len(rest) > 0 {
 			b.End, b.To = rest[0].Pos, from
 		}
-		if largest >= q.Earliest && smallest <= q.Latest && b.To > q.From {
+		if (touches(ranges[false]) || !q.SkipMarkers && touches(ranges[true])) && b.To > q.From {
 			want = append(want, b)
 		}
 	}
@@ -91,12 +94,17 @@ func TestSearchFindsExactlyTheBlocksThatCanMatch(t *testing.T) {
 			for range r.IntN(200) {
 				ts := next + r.Int64N(500)
 				b := Batch{Pos: end, BaseOffset: next, LastOffset: next + r.Int64N(5), Smallest: ts - r.Int64N(9), Largest: ts}
+				if b.Marker = r.IntN(4) == 0; b.Marker {
+					b.Smallest = r.Int64N(2*ts + 1)
+					b.Largest = b.Smallest
+				}
 				s.Add(b)
 				batches, end, next = append(batches, b), end+1+r.Int64N(BlockBytes*3/2), b.LastOffset+1
 			}
 		}
 		earliest := r.Int64N(next + 500)
 		q := Query{Earliest: earliest, Latest: earliest + r.Int64N(2000), From: r.Int64N(earliest + 500)}
+		q.SkipMarkers = r.IntN(2) == 0
 		got, err := search(s, file, q)
 		if want := wantBlocks(batches, q); err != nil || !slices.Equal(got, want) {
 			t.Fatalf("%+v in %d batches: %v, %v; want %v", q, len(batches), got, err, want)
@@ -126,7 +134,8 @@ func TestFilesOfDataFormat3(t *testing.T) {
 	loaded, got, err := read(t, file)
 	must.Succeed(t, err)
 	found, err := search(loaded, file, Query{Earliest: 128, Latest: 128})
-	want := []Block{{127 * BlockBytes, 128 * BlockBytes, 1254, 1256}, {128 * BlockBytes, 129 * BlockBytes, 1256, 1258}}
+	want := []Block{{127 * BlockBytes, 128 * BlockBytes, 1254, 1256, 128, false},
+		{128 * BlockBytes, 129 * BlockBytes, 1256, 1258, 129, false}}
 	if got != fingerprint || err != nil || !slices.Equal(found, want) {
 		t.Errorf("stamp %+v, blocks %v, %v", got, found, err)
 	}
