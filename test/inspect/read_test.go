@@ -189,7 +189,7 @@ func TestStatistics(t *testing.T) {
 			t.Fatal(err)
 		}
 		var times []int64
-		scanned := int64(0)
+		var scanned, markers int64
 		for _, g := range s.Segments {
 			data, err := vfs.ReadFile(fsys, filepath.Join(dir, fmt.Sprintf("%020d.log", g.BaseOffset)))
 			if err != nil {
@@ -204,6 +204,10 @@ func TestStatistics(t *testing.T) {
 					}
 					scanned += b.Pos - trace.OffsetEntry.Pos + record.HeaderSize
 				}
+				if b.Header.IsControl() {
+					markers += int64(b.Header.Count)
+					continue
+				}
 				times = append(times, recordTimes(t, data[b.Pos:b.Pos+int64(b.Header.SizeBytes)])...)
 			}
 		}
@@ -215,7 +219,7 @@ func TestStatistics(t *testing.T) {
 				late++
 			}
 		}
-		if s.Records != int64(len(times)) || s.Timestamps.OutOfOrder != late || s.Timestamps.MovesMaximum != moves ||
+		if s.Records != int64(len(times))+markers || s.Timestamps.OutOfOrder != late || s.Timestamps.MovesMaximum != moves ||
 			s.Timestamps.Largest != maximum {
 			t.Errorf("%s: %d records, %+v; counted %d, %d late, %d move", name, s.Records, s.Timestamps, len(times), late, moves)
 		}

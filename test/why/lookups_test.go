@@ -42,6 +42,14 @@ var lookups = []scenario{
 		w.again = func() { w.must(os.RemoveAll(name)) } // the broker rebuilds it
 	}},
 	{"timestamps-out-of-order", "after offset 0", onKafka, replay},
+	{"markers-ahead", "records after offset 1 are", all, func(w *fixture) {
+		w.expectNote(true)
+		w.create(1)
+		for i := range time.Duration(3) {
+			c := w.beginTransaction(time.Now().Add(either(w, i*time.Hour-day, -20*time.Second)))
+			w.must(c.EndTransaction(w.Context(), true))
+		}
+	}},
 	{"future-record", "gets past offset 1 of orders-0", all, func(w *fixture) {
 		w.create(1, anyClock)
 		w.writeAged(either(w, 100*kib, kib), 0, either(w, -400*day, -5*time.Minute), 0, 0)

@@ -45,7 +45,8 @@ func (s session) awaitThrottledFetches() {
 
 // sameFilter reports whether two queries select the same timestamps and keys.
 func sameFilter(a, b scan.Query) bool {
-	return a.Earliest == b.Earliest && a.Latest == b.Latest && slices.EqualFunc(a.Keys, b.Keys, bytes.Equal)
+	return a.Earliest == b.Earliest && a.Latest == b.Latest && a.SkipMarkers == b.SkipMarkers &&
+		slices.EqualFunc(a.Keys, b.Keys, bytes.Equal)
 }
 
 // rangesWaitMs can be short, because the broker continues its downloads after a timeout.
@@ -75,7 +76,7 @@ func (b *broker) findRanges(calls []*call[scan.Query, protocol.FindRangesResult]
 	}
 	q := calls[0].query
 	request := &protocol.FindRangesRequest{TimeoutMs: rangesWaitMs, Earliest: q.Earliest, Latest: q.Latest, Keys: q.Keys,
-		Scan: true}
+		Scan: true, SkipMarkers: q.SkipMarkers}
 	for _, c := range calls {
 		request.Partitions = append(request.Partitions, protocol.FindRangesPartition{Topic: c.name.Topic,
 			TopicID: c.info.TopicID, Partition: c.name.Partition, CurrentLeaderEpoch: c.leaderEpoch,

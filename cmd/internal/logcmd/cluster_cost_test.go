@@ -26,14 +26,7 @@ func TestStopAtTheMaximumLatenessIsPartial(t *testing.T) {
 				&kgo.Record{Topic: topic, Value: value, Timestamp: time.Now().Add(-hours * time.Hour)}).FirstErr())
 		}
 	}
-	b.Inject(kmsg.ApiVersions, tidemarktest.Fault{After: true,
-		Hook: func(_ context.Context, r *tidemarktest.Request) kmsg.Response {
-			versions := r.Response.(*kmsg.ApiVersionsResponse)
-			versions.ApiKeys = slices.DeleteFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
-				return k.ApiKey == protocol.KeyFindRanges
-			})
-			return versions
-		}})
+	hideFindRanges(b)
 	flags := " --bootstrap-server " + b.Addr() + " --to " + time.Now().Add(-5*time.Hour).Format(time.RFC3339) + " --topic "
 	for _, command := range []string{"cat", "cat --last 1", "top", "histogram --by hour", "export -o " + t.TempDir()} {
 		expectOmitted(t, "max-lateness", "from offset 2 on", command+flags+"CreateTime --max-lateness 1h")
@@ -43,4 +36,16 @@ func TestStopAtTheMaximumLatenessIsPartial(t *testing.T) {
 	expectComplete(t, "cat"+flags+"CreateTime --max-lateness 4h")
 	expectLog(t, "cat"+flags+"LogAppendTime", 0, "note: LogAppendTime-0: the search stops early")
 	expectComplete(t, "cat"+flags+"LogAppendTime")
+}
+
+// hideFindRanges makes the tools treat a broker like Kafka.
+func hideFindRanges(b *tidemarktest.Broker) {
+	b.Inject(kmsg.ApiVersions, tidemarktest.Fault{After: true,
+		Hook: func(_ context.Context, r *tidemarktest.Request) kmsg.Response {
+			versions := r.Response.(*kmsg.ApiVersionsResponse)
+			versions.ApiKeys = slices.DeleteFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
+				return k.ApiKey == protocol.KeyFindRanges
+			})
+			return versions
+		}})
 }

@@ -31,8 +31,11 @@ standard error. These formats are accepted:
   max                 the first record with the largest timestamp; if that was deleted,
                       find says so and searches the remaining records
 
+The result can be a transaction marker, which has the broker's time. If much older records
+follow it, a warning gives the offset of the first record at or after the time.
+
 With --nearest, it finds the record with the smallest timestamp at or after --time instead.
-The result differs if timestamps are out of order. This reads the rest of the log.
+The result differs if timestamps are out of order. This may read the rest of the log.
 
 With --offset, it finds the record at that offset, or the next one if compaction removed it.
 
@@ -142,6 +145,9 @@ func (o *options) printLookups(in input, q inspect.Query, find func(target.Targe
 		}
 		if !q.Nearest {
 			o.warnOfFuture(f)
+		}
+		if f.Marker != nil {
+			fmt.Fprintf(o.env.Stderr, "warning: %s-%d: %v\n", f.Topic, f.Partition, f.Marker)
 		}
 		if f.Corruption != "" {
 			o.omit(t.OmitCorrupt())

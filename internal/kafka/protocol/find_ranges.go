@@ -51,6 +51,8 @@ type FindRangesRequest struct {
 	Partitions []FindRangesPartition
 	// Scan asks the broker to look for the keys in segments without a key index too. Tidemark 0.4.0 ignores it.
 	Scan bool
+	// SkipMarkers says that the client needs no control records. Tidemark 0.5.0 ignores it.
+	SkipMarkers bool
 }
 
 // FindRangesPartition is a partition to search.
@@ -97,7 +99,7 @@ type FindRangesResult struct {
 }
 
 // The tagged fields of the request and of a result.
-const tagScan, tagScannedBytes = 0, 0
+const tagScan, tagSkipMarkers, tagScannedBytes = 0, 1, 0
 
 // Key returns [KeyFindRanges].
 func (*FindRangesRequest) Key() int16 { return KeyFindRanges }
@@ -139,10 +141,14 @@ func (q *FindRangesRequest) AppendTo(dst []byte) []byte {
 		dst = wire.AppendInt32(wire.AppendInt32(dst, p.Partition), p.CurrentLeaderEpoch)
 		dst = wire.AppendTags(wire.AppendInt64(wire.AppendInt64(dst, p.FromOffset), p.ToOffset))
 	}
+	var tags []wire.Tag
 	if q.Scan {
-		return wire.AppendTags(dst, wire.Tag{Tag: tagScan, Data: []byte{1}})
+		tags = append(tags, wire.Tag{Tag: tagScan, Data: []byte{1}})
 	}
-	return wire.AppendTags(dst)
+	if q.SkipMarkers {
+		tags = append(tags, wire.Tag{Tag: tagSkipMarkers, Data: []byte{1}})
+	}
+	return wire.AppendTags(dst, tags...)
 }
 
 // ReadFrom decodes a body, which the keys then alias. The error is a *MalformedError.
@@ -165,10 +171,15 @@ func (q *FindRangesRequest) ReadFrom(body []byte) error {
 		r.tags(nil)
 	}
 	r.tags(func(tag uint32, v *reader) bool {
-		if tag == tagScan {
+		switch tag {
+		case tagScan:
 			q.Scan = v.Bool()
+		case tagSkipMarkers:
+			q.SkipMarkers = v.Bool()
+		default:
+			return false
 		}
-		return tag == tagScan
+		return true
 	})
 	return r.malformed(KeyFindRanges, q.Version)
 }

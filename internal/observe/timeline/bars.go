@@ -81,7 +81,7 @@ func (l *Log) AddTo(ctx context.Context, bars []Bar, e *Estimator) error {
 			return err
 		}
 		budget--
-		x.open(l, s)
+		x.openForChart(l, s)
 		l.addSegment(some, s, x)
 		if err := x.close(); err != nil {
 			return err
@@ -160,7 +160,7 @@ func (l *Log) OffsetNear(ms, nowMs int64) (int64, error) {
 				return 0, err
 			}
 			var x indexes
-			x.open(l, s)
+			x.openForChart(l, s)
 			p, _ := x.bounds(x.timesBelow(ms))
 			return p.offset.Least, x.close()
 		}

@@ -156,8 +156,13 @@ func TestBarsOfKafkasIndexes(t *testing.T) {
 		must.Succeed(t, err)
 		l := placed(t, r)
 		var times []int64
-		must.Succeed(t, l.readAll(t.Context(), ReadOptions{},
-			func(r Record) { times = append(times, ClampTimestamp(r.Timestamp)) }))
+		must.Succeed(t, l.readAll(t.Context(), ReadOptions{}, func(r Record) {
+			ms := ClampTimestamp(r.Timestamp)
+			if r.Batch.IsControl() && len(times) > 0 && l.SegmentAt(r.Offset).data != nil {
+				ms = times[len(times)-1]
+			}
+			times = append(times, ms)
+		}))
 		if len(times) > 0 {
 			compareWithScan(t, barsOf(t, l, slices.Min(times), slices.Max(times)+1, 96), scanWhole(t, l))
 		}

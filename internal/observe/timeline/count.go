@@ -114,14 +114,13 @@ func (l *Log) readAll(ctx context.Context, o ReadOptions, fn func(Record)) error
 type sampler struct {
 	samples []sample
 	batch   sample // pending sample for the current batch; its bytes are reset once it is added
-	marker  bool
-	spread  bool // see ReadOptions.SpreadBytes
+	spread  bool   // see ReadOptions.SpreadBytes
 	header  record.Header
 	seen    int64 // records of the current batch so far
 }
 
 func (s *sampler) Batch(h *record.Header, _ []byte, again bool) bool {
-	if s.marker, s.header, s.seen = h.IsControl(), *h, 0; !again {
+	if s.header, s.seen = *h, 0; !again {
 		s.batch = sample{ms: h.MaxTimestamp, bytes: int64(h.SizeBytes)}
 	}
 	return true
@@ -129,10 +128,10 @@ func (s *sampler) Batch(h *record.Header, _ []byte, again bool) bool {
 
 func (s *sampler) Add(r *record.Record) (bytes int) {
 	const sampleBytes = 24
-	before, one := len(s.samples), sample{ms: r.Timestamp, records: 1}
-	if s.marker {
-		one.records = 0
+	if s.header.IsControl() {
+		return 0
 	}
+	before, one := len(s.samples), sample{ms: r.Timestamp, records: 1}
 	if size, n := int64(s.header.SizeBytes), int64(s.header.Count); s.spread && n > 0 {
 		one.bytes = size*(s.seen+1)/n - size*s.seen/n
 		s.seen++

@@ -96,7 +96,7 @@ func (x *indexes) isSteady(i int) (steady bool) {
 
 // read finds the first record at or after ms in the log file, starting at a position.
 func (f *edgeFinder) read(ms, from int64) (offset, pos int64, ok bool) {
-	reaches := func(h record.Header) bool { return h.MaxTimestamp >= ms }
+	reaches := func(h record.Header) bool { return h.MaxTimestamp >= ms && f.usesTimeOf(h) }
 	if !f.seek(from, reaches) || len(f.rises) == 0 && !f.decode() {
 		return 0, 0, false
 	}
@@ -176,7 +176,7 @@ func (l *Log) firstTimestamp(s *Segment) int64 {
 	for i := range l.Placed {
 		entries += l.Placed[i].TimeEntries
 	}
-	if entries >= manyEntries && !trimmed || s.Remote || s.NoTimestamps {
+	if entries >= manyEntries && !trimmed && s.data == nil || s.Remote || s.NoTimestamps {
 		return s.From
 	}
 	f, pos := edgeFinder{indexes: indexes{Segment: s}, Estimator: new(Estimator), log: l}, int64(0)
@@ -187,7 +187,8 @@ func (l *Log) firstTimestamp(s *Segment) int64 {
 			pos = f.offsetEntry(n - 1).Pos
 		}
 	}
-	if !f.seek(pos, func(h record.Header) bool { return h.LastOffset >= l.Start && h.MaxTimestamp >= 0 }) {
+	isFirst := func(h record.Header) bool { return h.LastOffset >= l.Start && h.MaxTimestamp >= 0 && s.usesTimeOf(h) }
+	if !f.seek(pos, isFirst) {
 		return s.From
 	}
 	h := f.batches.Header()

@@ -108,9 +108,7 @@ type indexes struct {
 
 func (x *indexes) open(l *Log, s *Segment) {
 	if x.Segment = s; s.Remote {
-		held := cmp.Or(s.downloaded, new(remoteIndexes))
-		x.offsets.openMemory(held.offsets, index.OffsetEntrySize)
-		x.times.openMemory(held.times, index.TimeEntrySize)
+		x.openMemory(cmp.Or(s.downloaded, new(memoryIndexes)))
 		return
 	}
 	x.offsets.open(l.FS(), l.path(s.BaseOffset, layout.OffsetIndex), index.OffsetEntrySize)
@@ -120,6 +118,11 @@ func (x *indexes) open(l *Log, s *Segment) {
 			rawlog.DisableReadAhead(file.(vfs.File))
 		}
 	}
+}
+
+func (x *indexes) openMemory(held *memoryIndexes) {
+	x.offsets.openMemory(held.offsets, index.OffsetEntrySize)
+	x.times.openMemory(held.times, index.TimeEntrySize)
 }
 
 func (x *indexes) close() error { return errors.Join(x.offsets.close(), x.times.close()) }

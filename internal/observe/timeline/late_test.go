@@ -16,7 +16,7 @@ import (
 type written struct{ ms, offsets, bytes int64 }
 
 // scanWhole reads the .log files and applies the rules in doc/reference/web-ui.md. An offset without a record counts
-// with the record before it.
+// with the record before it, and so does a marker if the markers are ahead of the data.
 func scanWhole(t *testing.T, l *Log) (all []written) {
 	t.Helper()
 	var previous int64
@@ -36,6 +36,10 @@ func scanWhole(t *testing.T, l *Log) (all []written) {
 		for len(data) > 0 {
 			h, entry, rest, err := record.NextEntry(data)
 			must.Succeed(t, err)
+			if s.data != nil && (h.IsControl() || h.Count == 0) {
+				all, data = append(all, written{ms: ms, bytes: int64(len(entry))}), rest
+				continue
+			}
 			for must.Succeed(t, it.Reset(entry, record.IterOptions{})); it.Next(); {
 				reach(it.Record().Offset, it.Record().Timestamp)
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
+	"unsafe"
 	"weak"
 
 	"tidemark/internal/base/locks"
@@ -38,6 +39,7 @@ type Segment struct {
 	// From and To are the first and the largest timestamp that the indexes show. If they show none, both are the
 	// modification time of the log.
 	From, To     int64
+	MaxTimestamp int64 // like To, but always includes transaction markers, as lookups and retention do
 	floor        int64 // earliest time at which a record of this segment is counted
 	ceiling      int64 // To, or the next segment's From if that segment has GoesBack set
 	timeGap      int64 // size in bytes of a long range without a time index entry, or 0
@@ -45,7 +47,8 @@ type Segment struct {
 	NoIndex      bool  // an index file is missing
 	GoesBack     bool  // its time range starts before that of the previous segment ends
 
-	downloaded *remoteIndexes // nil unless the segment is remote and its indexes were read
+	downloaded *memoryIndexes // nil unless the segment is remote and its indexes were read
+	data       *memoryIndexes // nil unless markers are newer than the data; see markers.go
 }
 
 // skewMs is how far timestamps may be out of order because of normal producer clock skew and buffering.
@@ -65,13 +68,21 @@ func (s *Segment) Extent(nowMs int64) (from, to int64) {
 // Cache keeps the time ranges and index sizes of local segments between calls of Open. Its zero value is empty, and
 // safe for concurrent use.
 type Cache struct {
-	mu       locks.Mutex
-	logs     map[weak.Pointer[commitlog.Reader]][]Segment
-	segments int
+	mu    locks.Mutex
+	logs  map[weak.Pointer[commitlog.Reader]][]Segment
+	bytes int
 }
 
-// maxCached limits a Cache to about 10 MB.
-const maxCached = 100_000
+const maxCachedBytes = 16 << 20
+
+func cachedBytes(segments []Segment) (n int) {
+	for i := range segments {
+		if d := segments[i].data; d != nil {
+			n += cap(d.offsets) + cap(d.times)
+		}
+	}
+	return n + len(segments)*int(unsafe.Sizeof(Segment{}))
+}
 
 func (c *Cache) get(r *commitlog.Reader) []Segment {
 	c.mu.Lock()
@@ -86,8 +97,8 @@ func (c *Cache) put(r *commitlog.Reader, segments []Segment) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	key := weak.Make(r)
-	if c.segments += len(segments) - len(c.logs[key]); c.logs == nil || c.segments > maxCached {
-		c.logs, c.segments = map[weak.Pointer[commitlog.Reader]][]Segment{}, len(segments)
+	if c.bytes += cachedBytes(segments) - cachedBytes(c.logs[key]); c.logs == nil || c.bytes > maxCachedBytes {
+		c.logs, c.bytes = map[weak.Pointer[commitlog.Reader]][]Segment{}, cachedBytes(segments)
 	}
 	c.logs[key] = segments
 }
@@ -166,6 +177,8 @@ func (l *Log) readEnds(x *indexes, s *Segment) error {
 			s.From = s.To
 		}
 	}
+	s.MaxTimestamp = s.To
+	l.loadDataIndexes(s)
 	return x.close()
 }
 
@@ -175,6 +188,9 @@ func (l *Log) chain() {
 	previous := new(Segment)
 	for i := range l.Placed {
 		s := &l.Placed[i]
+		if s.data != nil && s.data.times == nil && previous.SizeBytes > 0 { // it has only markers
+			s.From, s.To = previous.To, previous.To
+		}
 		s.floor, s.ceiling = min(previous.To, s.From), s.To
 		if s.SizeBytes > 0 && !s.NoTimestamps {
 			if s.GoesBack = s.From < previous.To-skewMs; s.GoesBack {
@@ -208,7 +224,7 @@ func (l *Log) TimeRange(nowMs int64) (from, to int64, err error) {
 	}
 	if future != nil {
 		var x indexes
-		x.open(l, future)
+		x.openForChart(l, future)
 		last, _ := x.around(x.timesBelow(nowMs + 1))
 		to, err = max(to, last.Timestamp, future.From), x.close()
 		from = min(from, to)

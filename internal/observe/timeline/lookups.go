@@ -15,7 +15,7 @@ func (l *Log) IndexStats(nowMs int64) indexstats.Stats {
 			stats.AddSegment(indexstats.Segment{Dir: l.Dir(), BaseOffset: s.BaseOffset, SizeBytes: s.SizeBytes,
 				OffsetEntries: int64(s.OffsetEntries), TimeEntries: int64(s.TimeEntries), TimeGap: s.timeGap,
 				Active: i == len(l.Placed)-1, NoIndex: s.NoIndex, NoTimestamps: s.NoTimestamps,
-				Future: human.InFuture(s.To, nowMs)})
+				Future: human.InFuture(s.MaxTimestamp, nowMs)})
 		}
 	}
 	stats.SetResidency(l.cached)
@@ -37,7 +37,7 @@ func (l *Log) indexResidency(segments []commitlog.SegmentOutline) indexstats.Kin
 func (l *Log) DeletedMaxTimestamp() (commitlog.TimestampOffset, bool) {
 	newest := &l.Placed[0]
 	for i := range l.Placed {
-		if s := &l.Placed[i]; s.To > newest.To {
+		if s := &l.Placed[i]; s.MaxTimestamp > newest.MaxTimestamp {
 			newest = s
 		}
 	}

@@ -21,9 +21,9 @@ const (
 	refinedBytes      = 64 << 20 // total size of the downloaded indexes
 )
 
-// remoteIndexes are the index files of a remote segment. Each is downloaded whole, because a chart searches all of
-// it.
-type remoteIndexes struct{ offsets, times []byte }
+// memoryIndexes holds the index files of a segment. Those of a remote one are downloaded whole, because a chart
+// searches all of each.
+type memoryIndexes struct{ offsets, times []byte }
 
 // memoryFile is an open index file in memory.
 type memoryFile struct{ *bytes.Reader }
@@ -41,6 +41,7 @@ func (l *Log) estimateRemoteTimes() {
 			continue
 		}
 		s.To = ClampTimestamp(s.Largest)
+		s.MaxTimestamp = s.To
 		if i > 0 {
 			s.From = min(l.Placed[i-1].To, s.To)
 		} else {
@@ -101,7 +102,7 @@ func (l *Log) loadIndexes(s *Segment, room *int64) (err error) {
 	if !s.MetadataOnly() {
 		return nil
 	}
-	var held remoteIndexes
+	var held memoryIndexes
 	if held.offsets, err = l.download(s, layout.OffsetIndex, room); err == nil {
 		held.times, err = l.download(s, layout.TimeIndex, room)
 	}

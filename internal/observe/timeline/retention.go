@@ -21,7 +21,7 @@ func (l *Log) NextDeletion(cfg commitlog.Config, highWatermark, nowMs int64) Del
 	for i := range l.Placed {
 		s := &l.Placed[i]
 		candidates[i] = commitlog.Candidate{
-			SizeBytes: s.SizeBytes, LargestTimestamp: s.To, NextBase: s.NextOffset, Last: i == len(l.Placed)-1}
+			SizeBytes: s.SizeBytes, LargestTimestamp: s.MaxTimestamp, NextBase: s.NextOffset, Last: i == len(l.Placed)-1}
 	}
 	rules := commitlog.Retention{NowMs: nowMs, StartOffset: l.Start, HighWatermark: highWatermark, Config: &cfg}
 	var d Deletion
@@ -36,7 +36,7 @@ func (l *Log) NextDeletion(cfg commitlog.Config, highWatermark, nowMs int64) Del
 				Growth: max(cfg.RetentionBytes+first.SizeBytes-l.Bytes, 1)}
 		}
 		if cfg.RetentionMs >= 0 && cfg.RetentionMs < lastMs {
-			rules.NowMs, rules.HighWatermark = first.To+cfg.RetentionMs+1, l.End
+			rules.NowMs, rules.HighWatermark = first.MaxTimestamp+cfg.RetentionMs+1, l.End
 			d.Segments, d.Reason, d.DueMs = rules.Expired(commitlog.TooOld, candidates), commitlog.TooOld, rules.NowMs
 		}
 	}

@@ -2,10 +2,12 @@ package web
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	"tidemark/internal/observe/timeline"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logsearch"
 	"tidemark/internal/storage/logtool"
 )
 
@@ -15,6 +17,7 @@ type lookupTrace struct {
 	Partition, Moment string
 	Steps             *lookupSteps // nil if the lookup found nothing or failed
 	Transaction       *transactionStep
+	Marker            *logsearch.MarkerHit `json:",omitempty"`
 	Failure           string
 }
 
@@ -74,16 +77,16 @@ func (v *view) tracedPartition(all []partitionFacts) int {
 	return max(slices.IndexFunc(all, func(p partitionFacts) bool { return p.Last >= v.at }), 0)
 }
 
-func (v *view) lookupTrace(p *loadedPartition) *lookupTrace {
+func (v *view) lookupTrace(ctx context.Context, p *loadedPartition) *lookupTrace {
 	w := &lookupTrace{InReport: v.inReport(), Partition: p.name(), Moment: v.format(v.at, toFraction)}
-	if err := v.lookUp(p, w); err != nil {
+	if err := v.lookUp(ctx, p, w); err != nil {
 		w.Failure = err.Error()
 	}
 	return w
 }
 
 // lookUp fills in the steps. On error, the completed steps are still shown.
-func (v *view) lookUp(p *loadedPartition, w *lookupTrace) (err error) {
+func (v *view) lookUp(ctx context.Context, p *loadedPartition, w *lookupTrace) (err error) {
 	upTo := p.HighWatermark
 	if v.inReport() {
 		upTo = p.Log.EndOffset()
@@ -106,6 +109,7 @@ func (v *view) lookUp(p *loadedPartition, w *lookupTrace) (err error) {
 	if v.inReport() { // findAborted may load every later segment, and a report must run in little memory
 		return err
 	}
+	w.Marker = newFinder(p.timeline.Reader, v.memory).CheckLookup(ctx, found.Offset, upTo, v.at)
 	transaction, readErr := findAborted(p, found.Offset)
 	w.Transaction = transaction
 	return cmp.Or(err, readErr)
@@ -119,7 +123,7 @@ func (v *view) segmentStep(all []timeline.Segment, base int64) (out lookupStep, 
 	out.Among = int64(len(all))
 	for _, s := range all[max(at-1, 0):min(at+2, len(all))] {
 		if s.SizeBytes > 0 {
-			out.add(s.BaseOffset == base, v.nearTime(s.To), s.BaseOffset)
+			out.add(s.BaseOffset == base, v.nearTime(s.MaxTimestamp), s.BaseOffset)
 		}
 	}
 	return out, &all[at]

@@ -238,7 +238,7 @@ func (r *recordReader) readForward(ctx context.Context, p Partition, at *partiti
 	at.Next, r.result.Bytes = s.From, r.result.Bytes+s.Work
 	r.result.Usage.add(usageOf(s))
 	if r.matcher != nil && (!at.finished() || len(rows) > 0) {
-		at.Near, at.Far = r.extent(p)
+		at.Near, at.Far = r.extent(ctx, p)
 	}
 	if errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, segment.ErrRemoteFailed) {
 		err = nil // the next step resumes at Next
@@ -255,7 +255,7 @@ func (r *recordReader) newSearch(from, to int64) *logsearch.Search {
 		s.Keys = r.matcher.storedKeys
 	}
 	if r.Span != nil || r.matcher != nil { // without a filter, the row limit already bounds the work
-		s.MaxWork = max(r.Bytes, 1)
+		s.MaxWork, s.SkipMarkers = max(r.Bytes, 1), true
 	}
 	return s
 }
@@ -264,19 +264,21 @@ func (r *recordReader) wants(one timeline.Record) bool {
 	if r.matcher == nil {
 		return true
 	}
-	if one.Batch.IsControl() {
-		return false
-	}
 	matches, undecoded, instead := r.matcher.matches(one.Record)
 	r.result.Instead = cmp.Or(r.result.Instead, instead)
 	r.result.Undecoded = r.result.Undecoded || undecoded
 	return matches
 }
 
+func newFinder(log *commitlog.Reader, memory record.Memory) logsearch.LogFinder {
+	return logsearch.LogFinder{Log: log, Memory: memory, MaxBytes: 8 << 20}
+}
+
 // extent returns the offset range that the time range would cover if the timestamps were in order.
-func (r *recordReader) extent(p Partition) (near, far int64) {
+func (r *recordReader) extent(ctx context.Context, p Partition) (near, far int64) {
 	offsetOr := func(ms, otherwise int64) int64 {
-		if found, ok, _ := p.Log.OffsetForTime(ms, p.HighWatermark, nil); ok { // the search itself reports errors
+		// The search itself reports errors, and may have used up the time of this step.
+		if found, ok, _ := newFinder(p.Log, r.memory).LookUpData(context.WithoutCancel(ctx), ms, p.HighWatermark); ok {
 			return found.Offset
 		}
 		return otherwise
@@ -303,11 +305,15 @@ func (r *recordReader) readLast(ctx context.Context, p Partition, at *partitionC
 }
 
 // offsetAt looks up a timestamp. A record with a future timestamp would match every later lookup, so offsetAt searches
-// past it.
+// past it, and also past a marker before much older records.
 func (r *recordReader) offsetAt(ctx context.Context, p Partition, ms int64) (int64, error) {
 	found, ok, err := p.Log.OffsetForTime(ms, p.HighWatermark, nil)
 	if !ok {
 		return p.HighWatermark, err
+	}
+	hit := newFinder(p.Log, r.memory).CheckLookup(ctx, found.Offset, p.HighWatermark, ms)
+	if hit != nil && hit.DataOffset >= 0 {
+		return hit.DataOffset, nil
 	}
 	now := r.now.UnixMilli()
 	strays := func(timestamp int64) bool { return human.InFuture(timestamp, now) && !human.InFuture(ms, now) }

@@ -2,12 +2,15 @@ package web
 
 import (
 	"cmp"
+	"context"
+	"fmt"
 	"time"
 
 	"tidemark/internal/human/printable"
 	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/observe/survey"
+	"tidemark/internal/storage/logsearch"
 )
 
 // resetPanel shows the command that resets a group's offsets to the selected time. The web UI itself changes nothing.
@@ -19,11 +22,17 @@ type resetPanel struct {
 	Groups  []string      // groups that read the topic
 	Command shell.Command // "" if the group name has unprintable characters
 	Secured bool          // the listener in the command requires SASL or TLS
+	Markers []string      // the partitions in which the command would stop at a marker before much older records
 }
 
 func (v *view) resetPanel(image *metadata.Image, c *consumersPanel) *resetPanel {
 	r := &resetPanel{Kept: append(v.parameters(append([]string{"show"}, keptKeys...)...), parameter{"at", itoa(v.at)}),
 		Moment: v.format(v.at, toFraction+" MST"), Group: v.values.Get("reset"), Open: v.values.Has("reset")}
+	for _, p := range v.shown {
+		if p.Marker != nil {
+			r.Markers = append(r.Markers, fmt.Sprintf("In partition %d, %v.", p.ID, p.Marker))
+		}
+	}
 	if c != nil {
 		for _, g := range c.Groups {
 			if g.ID != "" && printable.Line(g.ID) == g.ID {
@@ -48,6 +57,18 @@ func (v *view) resetPanel(image *metadata.Image, c *consumersPanel) *resetPanel 
 		Flag("--group", cmp.Or(r.Group, "GROUP")).Flag("--topic", topic).Add("--reset-offsets").
 		Flag("--to-datetime", datetime(time.UnixMilli(v.at).In(v.now.Location())))
 	return r
+}
+
+// markerHit examines only the local log, because a page does this for every partition.
+func (v *view) markerHit(ctx context.Context, p *loadedPartition) *logsearch.MarkerHit {
+	if ctx.Err() != nil {
+		return nil
+	}
+	found, ok, _ := p.Log.OffsetForTime(v.at, p.HighWatermark, nil) // the list of records reports errors
+	if !ok {
+		return nil
+	}
+	return newFinder(p.Log, v.memory).CheckLookup(ctx, found.Offset, p.HighWatermark, v.at)
 }
 
 // datetime formats t for --to-datetime. It includes the zone offset, because the tool would otherwise assume UTC. The

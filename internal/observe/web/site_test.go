@@ -161,6 +161,24 @@ func TestTopicPage(t *testing.T) {
 	visit(t, s, "topic=t", 503)
 }
 
+func TestPageLooksPastMarkers(t *testing.T) {
+	log := newLog(t, 0)
+	for i := range int64(600) {
+		o := record.DefaultBuilderOptions()
+		o.ProducerID, o.ProducerEpoch, o.BaseSequence, o.Transactional = 1, 0, int32(i), true
+		b := record.NewBuilder(o)
+		must.Succeed(t, b.Append(began+1000*i, nil, fmt.Appendf(nil, "value %d.", i), nil))
+		must.Value(log.AppendAsLeader(b.Bytes(), commitlog.AppendOptions{}))
+		marker := must.Value(record.EndTxnMarker(o, now().UnixMilli(), record.EndTxn{Commit: true}))
+		must.Value(log.AppendAsLeader(marker, commitlog.AppendOptions{Origin: commitlog.OriginCoordinator}))
+	}
+	s := nodeOf(&log.Reader).site()
+	visit(t, s, "topic=t&at=1790000400000", 200, "In partition 0, offset 1 is a transaction marker",
+		"Older records follow", "is at offset 800", "value 400.", "-value 1.")
+	visit(t, s, "topic=t&at=1790000000000", 200, "-is a transaction marker", "value 1.")
+	visit(t, s, "topic=t&from=1790000590000&to=1790009000000&show=records", 200, "value 590.", "value 599.")
+}
+
 func TestLookupTraceShowsTheSummary(t *testing.T) {
 	log := newLog(t, 0)
 	cfg := log.Config()

@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/observe/timeline"
 	"tidemark/internal/offline/indexstats"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logsearch"
 )
 
 // topicPart is what one broker contributes to a topic's page. It holds no records and no markup.
@@ -34,6 +35,8 @@ type partitionFacts struct {
 	MetadataOnly      bool `json:",omitempty"` // some remote segments are drawn without their indexes
 	// DeletedMax is the record with the largest timestamp, if it is below the log start offset.
 	DeletedMax *commitlog.TimestampOffset `json:",omitempty"`
+	// Marker is set if a lookup of the selected time returns a transaction marker before much older records.
+	Marker *logsearch.MarkerHit `json:",omitempty"`
 
 	Policy                      commitlog.CleanupPolicy
 	RetentionMs, RetentionBytes int64
@@ -75,6 +78,9 @@ func (v *view) describeLoaded(ctx context.Context, rows []int32) (part topicPart
 		if deleted, ok := log.DeletedMaxTimestamp(); ok {
 			facts.DeletedMax = &deleted
 		}
+		if v.at != unset && !v.inReport() {
+			facts.Marker = v.markerHit(ctx, p)
+		}
 		if facts.HasRow {
 			facts.Blocks, facts.LargestSegment = v.blocks(p, maxBlocks/len(rows))
 		}
@@ -82,7 +88,7 @@ func (v *view) describeLoaded(ctx context.Context, rows []int32) (part topicPart
 	}
 	if v.at != unset && len(v.loaded) > 0 {
 		i := v.tracedPartition(part.Partitions)
-		part.Partitions[i].Trace = v.lookupTrace(v.loaded[i])
+		part.Partitions[i].Trace = v.lookupTrace(ctx, v.loaded[i])
 	}
 	return part, nil
 }

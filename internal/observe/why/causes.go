@@ -95,6 +95,7 @@ var causes = []cause{
 	{"no-timestamps", "Records have no timestamps", Lookups, deep, []rule{eachPartition(noTimestamps)}},
 	{"missing-index", "Index files are missing", Lookups, deep, []rule{eachReplica(missingIndex)}},
 	{"timestamps-out-of-order", "Timestamps are out of order", Lookups, deep, []rule{eachPartition(outOfOrder)}},
+	{"markers-ahead", "Transaction markers are distorting lookups", Lookups, deep, []rule{eachPartition(markersAhead)}},
 	{"deleted-timestamp", "Time index refers to a deleted record", Lookups, deep, []rule{eachPartition(deletedTimestamp)}},
 	{"missing-summary", "Segment has no timestamp summary yet", Lookups, deep, []rule{eachPartition(missingSummary)}},
 	{"wide-index-interval", "Offset index is sparse", Lookups, deep, indexAdvice(indexstats.SparseIndex)},

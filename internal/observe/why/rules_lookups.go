@@ -77,6 +77,19 @@ func outOfOrder(_ *clusterState, p *partition) *Finding {
 		advise(advice + " Tidemark skips such records without a scan.")
 }
 
+// markersAhead reports only a note, because it is normal for an application that catches up.
+func markersAhead(_ *clusterState, p *partition) *Finding {
+	run := worst(p, func(s inspect.SegmentSample) int64 { return s.BehindMarkers.Bytes }).BehindMarkers
+	if run.Bytes == 0 {
+		return nil
+	}
+	return newFinding(Note, "In %s, records after offset %d are up to %s older than the transaction markers between "+
+		"them, which have the broker's time. A lookup or a reset to their timestamps therefore stops at an earlier marker.",
+		p, run.After, numFmt.Span(run.ByMs)).
+		advise("This is normal while a transactional application processes old records. To replay from a time, get the " +
+			"offset of the first matching record from tidemark log find --time, and reset the group with --to-offset.")
+}
+
 func deletedTimestamp(_ *clusterState, p *partition) *Finding {
 	s := worst(p, func(s inspect.SegmentSample) int64 { return s.BehindDeleted.Bytes })
 	run := s.BehindDeleted

@@ -68,7 +68,7 @@ func (o *CatOptions) scanOptions(t target.Target) scan.Options {
 		return nil
 	}
 	return scan.Options{Range: o.Range, Window: o.Window, Committed: o.Committed, Progress: o.Progress, Usage: o.Usage,
-		OnCorruption: skip}
+		Markers: o.showsControl(), OnCorruption: skip}
 }
 
 func (o *CatOptions) showsControl() bool { return o.Control && !o.Committed }

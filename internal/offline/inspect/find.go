@@ -1,12 +1,13 @@
 package inspect
 
 import (
-	"cmp"
+	"context"
 	"errors"
 
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logsearch"
 	"tidemark/internal/storage/logtool"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
@@ -43,6 +44,8 @@ type FindResult struct {
 	// Deleted is set if the record with the largest timestamp is below the log start offset, and the query either asks for
 	// it or finds nothing for its time. Record is never a deleted record.
 	Deleted *TimeEntry `json:"deleted,omitempty"`
+	// Marker is set if Record is a transaction marker that is followed by much older records.
+	Marker *logsearch.MarkerHit `json:"marker,omitempty"`
 	// Largest is the log's largest timestamp if a timestamp lookup finds nothing, and otherwise -1.
 	Largest int64 `json:"-"`
 }
@@ -128,18 +131,23 @@ func Find(fsys vfs.FS, t target.Target, cfg commitlog.Config, q Query, explain b
 		}
 		return f, f.keepBest(fsys, t, cfg, CatOptions{Range: Range{FromTime: &from}, Control: true}, f.isNewer)
 	}
-	if err != nil || !q.Nearest || f.Record == nil {
-		return f, err
+	if err == nil && q.Nearest && f.Record != nil {
+		err = f.keepBest(fsys, t, cfg, CatOptions{Range: Range{FromTime: q.Time}}, f.isNearer)
 	}
-	nearest := *f.Record // every record before it is too old
-	rest := CatOptions{Range: Range{FromOffset: &f.Record.Offset}, Warn: func(text string) { f.Corruption = text }}
-	err = Cat(fsys, t, cfg, rest, func(r Record) error {
-		if *q.Time <= r.Timestamp && r.Timestamp < nearest.Timestamp {
-			nearest = Record{Offset: r.Offset, Timestamp: r.Timestamp, ProducerID: -1}
-		}
-		return nil
-	})
-	return f, cmp.Or(err, f.show(log, nearest.Offset, nearest))
+	if err == nil && f.needsMarkerCheck() {
+		finder := logsearch.LogFinder{Log: log, MaxBytes: logsearch.MaxFinderBytes}
+		f.Marker = finder.CheckLookup(context.Background(), f.Record.Offset, f.End, *q.Time)
+	}
+	return f, err
+}
+
+// isNearer prefers any record to a marker.
+func (f *FindResult) isNearer(r *Record) bool {
+	return r.Timestamp < f.Record.Timestamp || f.Record.Control != ""
+}
+
+func (f *FindResult) needsMarkerCheck() bool {
+	return f.Query.Time != nil && f.Record != nil && f.Record.Control != ""
 }
 
 // keepBest makes each selected record the result if there is none yet, or if it is better.

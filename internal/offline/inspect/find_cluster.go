@@ -6,6 +6,7 @@ import (
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logsearch"
 	"tidemark/record"
 )
 
@@ -15,6 +16,8 @@ type Leader interface {
 	StartOfTime(ms int64, usage *scan.Usage) (int64, error)
 	// LargestTimestamp returns the timestamp and offset -1 if the leader cannot tell.
 	LargestTimestamp(usage *scan.Usage) (commitlog.TimestampOffset, error)
+	// CheckMarker is [logsearch.CheckMarker].
+	CheckMarker(marker, ms int64, usage *scan.Usage) *logsearch.MarkerHit
 }
 
 // ClusterLookup is [Find] for a partition of a running cluster. It has two steps. [StartLookup] only waits for the
@@ -137,8 +140,7 @@ func (l *ClusterLookup) Finish(progress func(offsets int64)) (*FindResult, error
 	switch {
 	case err != nil:
 	case f.Query.Nearest && f.Record != nil:
-		err = l.read(CatOptions{Range: Range{FromTime: f.Query.Time}, Progress: progress},
-			func(r *Record) bool { return r.Timestamp < f.Record.Timestamp })
+		err = l.read(CatOptions{Range: Range{FromTime: f.Query.Time}, Progress: progress}, f.isNearer)
 	case f.Query.Max && f.Record == nil:
 		err = l.scanForLargestTime(progress)
 	default:
@@ -146,6 +148,9 @@ func (l *ClusterLookup) Finish(progress func(offsets int64)) (*FindResult, error
 			err = l.noteLargest()
 		}
 		progress(f.End - f.Start)
+	}
+	if err == nil && f.needsMarkerCheck() {
+		f.Marker = l.leader.CheckMarker(f.Record.Offset, *f.Query.Time, &l.Usage)
 	}
 	return f, err
 }

@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logsearch"
 	"tidemark/internal/storage/producerstate"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -183,7 +184,7 @@ func (p *profiler) findTimes() error {
 			p.LatestMs = max(p.LatestMs, s.LargestTimestamp)
 		}
 	}
-	first, ok, err := p.log.OffsetForTime(0, p.End, nil)
+	first, ok, err := p.firstRecord(0)
 	if ok {
 		p.FirstMs = first.Timestamp
 	} else if !commitlog.NeedsTier(err) {
@@ -199,8 +200,18 @@ func (p *profiler) findTimes() error {
 	return err
 }
 
+// firstRecord is a timestamp lookup that ignores markers. It finds nothing if that takes more than a sample.
+func (p *profiler) firstRecord(ms int64) (commitlog.TimestampOffset, bool, error) {
+	finder := logsearch.LogFinder{Log: p.log, Memory: p.o.Memory, MaxBytes: max(p.o.SampleBytes, 1<<20)}
+	found, ok, err := finder.LookUpData(context.Background(), ms, p.End)
+	if errors.Is(err, logsearch.ErrTooFar) {
+		err = nil
+	}
+	return found, ok, err
+}
+
 func (p *profiler) bytesSince(ms int64) (int64, error) {
-	found, ok, err := p.log.OffsetForTime(ms, p.End, nil)
+	found, ok, err := p.firstRecord(ms)
 	if errors.Is(err, commitlog.ErrRemote) {
 		return p.SizeBytes, nil
 	} else if !ok {

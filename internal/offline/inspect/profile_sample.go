@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/logsearch"
 	"tidemark/record"
 )
 
@@ -28,6 +29,8 @@ type SegmentSample struct {
 	// Late is the largest run of late batches after a live batch. BehindDeleted is the largest one after a batch below the
 	// log start offset.
 	Late, BehindDeleted LateRun
+	// BehindMarkers covers all batches that are much older than the transaction marker before them.
+	BehindMarkers LateRun `json:",omitzero"`
 	// UnsummarizedBytes is the size of the whole segment if it has no timestamp summary.
 	UnsummarizedBytes int64
 
@@ -127,6 +130,7 @@ type sampleWalk struct {
 	sizes      indexstats.BatchSizes
 
 	live, deleted newestBatch
+	marker        record.Header // the last one
 }
 
 // newestBatch is the batch with the largest timestamp so far, and the run of late batches after it.
@@ -164,6 +168,10 @@ func (w *sampleWalk) add(h record.Header, pos int64) {
 		w.IndexInterval = pos
 	}
 	switch {
+	case h.IsControl():
+		if h.LastOffset >= w.start && h.Count > 0 {
+			w.marker = h
+		}
 	case h.MaxTimestamp < 0:
 		w.UntimedBytes += size
 	case h.LastOffset < w.start:
@@ -172,5 +180,17 @@ func (w *sampleWalk) add(h record.Header, pos int64) {
 		w.deleted.follow(h, &w.BehindDeleted)
 		w.live.follow(h, &w.Late)
 		w.live.raise(h)
+		w.followMarker(h)
 	}
+}
+
+func (w *sampleWalk) followMarker(h record.Header) {
+	run, by := &w.BehindMarkers, w.marker.MaxTimestamp-h.MaxTimestamp
+	if by < logsearch.MinMarkerLagMs || h.Count == 0 {
+		return
+	}
+	if run.Bytes == 0 {
+		run.After = w.marker.LastOffset
+	}
+	run.Bytes, run.ByMs = run.Bytes+int64(h.SizeBytes), max(run.ByMs, by)
 }

@@ -229,7 +229,11 @@ func (s *statsCollector) segment(segment rawlog.Segment) error {
 		end = c.End()
 		stat.NextOffset = max(stat.NextOffset, h.NextOffset())
 		stat.LargestTimestamp = max(stat.LargestTimestamp, h.MaxTimestamp)
-		if err := c.EachRecord(record.IterOptions{SkipKV: true}, s.record); err != nil {
+		visit := s.record
+		if h.IsControl() { // its timestamp is the broker's, and says nothing about the order of the data
+			visit = func(*record.Record) { s.out.Records++ }
+		}
+		if err := c.EachRecord(record.IterOptions{SkipKV: true}, visit); err != nil {
 			if !rawlog.IsCorruption(err) {
 				return err
 			}
@@ -269,7 +273,7 @@ func (s *statsCollector) batch(g *lookupSimulator, h record.Header, pos int64) {
 		g.maximum = h.MaxTimestamp
 		s.answers.Add(int64(h.SizeBytes), 1)
 	}
-	if h.MaxTimestamp >= 0 {
+	if h.MaxTimestamp >= 0 && !h.IsControl() {
 		s.samples.add(Sample{Offset: h.LastOffset, Timestamp: h.MaxTimestamp, Late: h.MaxTimestamp < s.maximum})
 	}
 }

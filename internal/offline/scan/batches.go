@@ -18,6 +18,8 @@ type Options struct {
 	Window *Window // may be nil
 	// Keys, unless nil, allows the scan to skip records that have none of these keys. The caller must still compare.
 	Keys [][]byte
+	// Markers includes the control batches of a time range. A range without time bounds always includes them.
+	Markers bool
 	// Committed makes a [Source] read as a read_committed consumer. It has no effect on files.
 	Committed bool
 	Usage     *Usage // may be nil; the bytes of files are counted only if the log was opened through Usage.Counting

@@ -6,13 +6,14 @@ import (
 	"tidemark/record"
 )
 
-// OffsetSpan is the smallest offset range that holds every record and marker of a range. If timestamps are out of
-// order, it also holds records from outside a time range.
+// OffsetSpan is the smallest offset range that holds every record of a range, and its markers after the first record.
+// If timestamps are out of order, it also holds records from outside a time range.
 type OffsetSpan struct {
 	From, To int64 // [From, To); empty if From >= To
 	Records  int64 // data records in the range; counted only for a time range
 
-	control bool // the current batch is a control batch
+	control       bool // the current batch is a control batch
+	transactional bool // a batch belongs to a transaction
 }
 
 // EmptyOffsetSpan returns a span without offsets.
@@ -25,11 +26,17 @@ func FindOffsetSpan(log Log, o Options) (*OffsetSpan, error) {
 		return &OffsetSpan{From: from, To: to}, nil
 	}
 	all := EmptyOffsetSpan()
-	return all, Records(log, o, EmptyOffsetSpan, func(part *OffsetSpan) error {
+	take := func(part *OffsetSpan) error {
 		all.Include(part.From, part.To)
-		all.Records += part.Records
+		all.Records, all.transactional = all.Records+part.Records, all.transactional || part.transactional
 		return nil
-	})
+	}
+	if err := Records(log, o, EmptyOffsetSpan, take); err != nil || !all.transactional || all.Records == 0 {
+		return all, err
+	}
+	// Without the markers after the last record, its transaction would look open.
+	o.FromOffset, o.Markers, o.Progress = new(all.To), true, nil
+	return all, Records(log, o, EmptyOffsetSpan, take)
 }
 
 // Include extends the span to the offsets [from, to).
@@ -37,7 +44,7 @@ func (s *OffsetSpan) Include(from, to int64) { s.From, s.To = min(s.From, from),
 
 // Batch is called by [Records] for each batch.
 func (s *OffsetSpan) Batch(h *record.Header, _ []byte, _ bool) bool {
-	s.control = h.IsControl()
+	s.control, s.transactional = h.IsControl(), s.transactional || h.IsTransactional()
 	return true
 }
 

@@ -29,8 +29,10 @@ func (r Range) Offsets(log Log) (from, to int64) {
 }
 
 // in returns the range as a filter for one log.
-func (r Range) in(log Log) filter.Filter {
+func (o *Options) in(log Log) filter.Filter {
+	r := o.Range
 	f := filter.Offsets(r.Offsets(log))
+	f.SkipMarkers = r.Timed() && !o.Markers
 	if r.FromTime != nil {
 		f.Earliest = max(*r.FromTime, math.MinInt64+1) // math.MinInt64 would leave the side open
 	}

@@ -12,8 +12,8 @@ type Source interface {
 	// Info describes the partition as it was when the source was created, or when a read last continued past its end.
 	Info() Info
 	// Read calls emit with runs of whole batches, in log order, whose checksums it has verified. It must include each
-	// batch that has a record of the query exactly once, control batches too, and may include others. The bytes are valid
-	// only during the call. An error from emit ends the read and is returned.
+	// batch that has a record of the query exactly once, and may include others. The bytes are valid only during the
+	// call. An error from emit ends the read and is returned.
 	Read(q Query, emit func(batches []byte) error) error
 	// Announce says that q will be the next query, so that the source can fetch while other partitions are read.
 	Announce(q Query)

@@ -64,7 +64,7 @@ func (a *API) findRanges(c *call, request *protocol.FindRangesRequest) {
 	s := &rangeSearch{partitions: make([]partitionSearch, len(request.Partitions)),
 		burst: max(int64(c.burst()), 1), expired: func() bool { return a.Clock().After(deadline) }}
 	q := commitlog.CandidateQuery{MaxRanges: rangesPerStep}
-	q.Earliest, q.Latest = request.Earliest, request.Latest
+	q.Earliest, q.Latest, q.SkipMarkers = request.Earliest, request.Latest, request.SkipMarkers
 	for _, key := range request.Keys {
 		q.Keys = append(q.Keys, bytes.Clone(key)) // a remote search outlives the request body
 	}

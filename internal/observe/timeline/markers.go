@@ -1,0 +1,114 @@
+package timeline
+
+import (
+	"encoding/binary"
+	"path/filepath"
+	"slices"
+
+	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/summary"
+	"tidemark/record"
+)
+
+// If transaction markers are newer than the data, the time index shows only when the transactions ended. The chart then
+// uses indexes that it derives from the timestamp summary, with one entry at the end of each block.
+
+// loadDataIndexes sets s.data and the time range of the data, if the time index does not show it. After a failure, the
+// time index remains in use.
+func (l *Log) loadDataIndexes(s *Segment) {
+	if s.Remote || !l.mayHaveMarkersAhead(s) {
+		return
+	}
+	blocks, err := l.DataOutline(s.BaseOffset)
+	if err != nil || blocks == nil {
+		return
+	}
+	d, be, largest := new(memoryIndexes), binary.BigEndian, record.NoTimestamp
+	for _, b := range blocks {
+		if b.Pos >= s.SizeBytes {
+			break
+		}
+		last := uint32(min(b.To, s.NextOffset) - 1 - s.BaseOffset)
+		d.offsets = be.AppendUint32(be.AppendUint32(d.offsets, last), uint32(min(b.End, s.SizeBytes)))
+		if b.LargestData > largest {
+			if largest, s.To = b.LargestData, ClampTimestamp(b.LargestData); d.times == nil {
+				s.From = s.To
+			}
+			d.times = be.AppendUint32(be.AppendUint64(d.times, uint64(largest)), last)
+		}
+	}
+	s.data = d
+}
+
+// mayHaveMarkersAhead opens the files by itself, so that ordinary segments stay out of the broker's caches, and get no
+// summary only for a chart.
+func (l *Log) mayHaveMarkersAhead(s *Segment) bool {
+	if s.MarkersAhead {
+		return true
+	}
+	if file, err := l.FS().Open(filepath.Join(l.Dir(), layout.SummaryName(s.BaseOffset))); err == nil {
+		defer file.Close()
+		if info, err := file.Stat(); err == nil {
+			if sum, of, err := summary.Read(file, info.Size()); err == nil && of.SizeBytes == s.SizeBytes {
+				return sum.MarkersAhead()
+			}
+		}
+	}
+	const smallBytes = 1 << 20
+	f := edgeFinder{indexes: indexes{Segment: s}, Estimator: new(Estimator), log: l}
+	defer func() { _ = f.close() }()
+	return f.hasTransactions() && (s.SizeBytes <= smallBytes || f.sampleHasLateData())
+}
+
+// hasTransactions judges by the producer snapshot after the segment, so that a chart does not read every log file. For
+// the last segment, and instead of a large snapshot, it reads the first batch header.
+func (f *edgeFinder) hasTransactions() bool {
+	const maxSnapshotBytes = 64 << 10
+	l := f.log
+	size, _ := rawlog.FileSize(l.FS(), l.path(f.NextOffset, layout.Snapshot))
+	if 0 < size && size <= maxSnapshotBytes {
+		producers, _ := rawlog.ReadSnapshot(l.FS(), l.Dir(), f.NextOffset)
+		if slices.ContainsFunc(producers, func(e producerstate.Entry) bool { return e.CoordinatorEpoch >= 0 }) {
+			return true
+		}
+	}
+	if size <= maxSnapshotBytes && f.BaseOffset < l.ActiveBaseOffset() {
+		return false
+	}
+	return f.seek(0, func(record.Header) bool { return true }) && new(f.batches.Header()).IsTransactional()
+}
+
+// sampleHasLateData compares a few batch headers with the time index.
+func (f *edgeFinder) sampleHasLateData() bool {
+	const samples = 16
+	f.open(f.log, f.Segment)
+	for i := range samples {
+		if !f.seek(f.offsetEntry(i*f.OffsetEntries/samples).Pos, isData) {
+			break
+		}
+		h := f.batches.Header()
+		if _, newer := f.around(f.timesBelow(h.MaxTimestamp + summary.MarkerLeadMs)); newer.Offset < h.BaseOffset {
+			return true
+		}
+	}
+	return false
+}
+
+func isData(h record.Header) bool { return !h.IsControl() && h.Count != 0 }
+
+// usesTimeOf reports whether the timestamps of a batch determine its place in a chart.
+func (s *Segment) usesTimeOf(h record.Header) bool { return s.data == nil || isData(h) }
+
+// openForChart is like open, but prefers the indexes of the data.
+func (x *indexes) openForChart(l *Log, s *Segment) {
+	if s.data == nil {
+		x.open(l, s)
+		return
+	}
+	x.Segment = new(*s)
+	x.OffsetEntries, x.TimeEntries = len(s.data.offsets)/index.OffsetEntrySize, len(s.data.times)/index.TimeEntrySize
+	x.openMemory(s.data)
+}
