@@ -76,7 +76,7 @@ func (o *allTypesOptions) listGroups(ctx context.Context, env *cli.Env, settings
 		return err
 	}
 	defer admin.Close()
-	groups, err := (&client{env, admin}).fetchAllGroups(ctx, nil, nil)
+	groups, err := (&client{env: env, admin: admin}).fetchAllGroups(ctx, nil, nil)
 	if err != nil {
 		return err
 	}

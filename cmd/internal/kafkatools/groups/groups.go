@@ -188,6 +188,7 @@ func (c *groupsCommand) connect() error {
 	}
 	settings["bootstrap.servers"] = brokers
 	settings["default.api.timeout.ms"] = fmt.Sprint(min(max(timeout, 0), math.MaxInt32))
+	c.settings = settings
 	c.admin, err = cli.NewAdmin(c.env, settings)
 	return err
 }

@@ -16,8 +16,11 @@ import (
 
 // client sends the requests that the tools of this package share.
 type client struct {
-	env   *cli.Env
-	admin *cli.Admin
+	env      *cli.Env
+	admin    *cli.Admin
+	settings cli.Properties
+
+	checkedOffsets map[cli.OffsetResult]bool // see explainMarkers
 }
 
 // describedGroup is a group as its coordinator describes it.

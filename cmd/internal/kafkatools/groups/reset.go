@@ -392,6 +392,11 @@ func (c *groupsCommand) atTime(ctx context.Context, led []cli.Partition, timesta
 			p.ID, p.Topic)
 	}
 	c.explainFallback(none, timestamp)
+	advice := resetByOffset
+	if c.of == shareGroups {
+		advice = resetOfShares
+	}
+	c.explainMarkers(ctx, led, found, timestamp, advice)
 	ends, err := c.logOffsets(ctx, none, latestOffset)
 	if err != nil {
 		return nil, err

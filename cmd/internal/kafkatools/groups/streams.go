@@ -22,7 +22,6 @@ type streamsReset struct {
 	*streamsOptions
 	client
 	group         string
-	settings      cli.Properties
 	topics        []cli.Topic // excludes the broker's internal topics
 	skippedTopics bool        // a topic given on the command line does not exist
 }

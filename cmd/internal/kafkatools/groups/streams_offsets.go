@@ -155,6 +155,10 @@ func (s *streamsReset) atTime(ctx context.Context, partitions []cli.Partition, t
 		return nil, err
 	}
 	offsets, err := s.logOffsets(ctx, partitions, timestamp)
+	if err != nil {
+		return nil, err
+	}
+	s.explainMarkers(ctx, partitions, offsets, timestamp, resetByOffset)
 	var none []cli.Partition
 	for _, p := range partitions {
 		if offsets[partitionKey(p)] < 0 {
@@ -164,7 +168,7 @@ func (s *streamsReset) atTime(ctx context.Context, partitions []cli.Partition, t
 		}
 	}
 	s.explainFallback(none, timestamp)
-	return offsets, err
+	return offsets, nil
 }
 
 // positions returns where a consumer of the group would start: at its committed offsets, or by auto.offset.reset.

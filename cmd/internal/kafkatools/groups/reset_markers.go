@@ -1,0 +1,78 @@
+package groups
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/clusterlog"
+	"tidemark/internal/kafka"
+	"tidemark/internal/offline/scan"
+	"tidemark/internal/storage/logsearch"
+)
+
+const (
+	// markerCheckTimeout limits how long the check delays the reset of a group.
+	markerCheckTimeout     = 10 * time.Second
+	concurrentMarkerChecks = 64
+)
+
+// How to reset a group to the offsets that explainMarkers prints.
+const (
+	resetByOffset = "to skip the older records, reset with --to-offset, or with --from-file for several partitions"
+	resetOfShares = "a share group cannot be reset to an offset, so its consumers must skip the older records"
+)
+
+// explainMarkers reports the results of a timestamp lookup that are transaction markers before much older records. It
+// checks each result only once, however many groups are reset. A failure does not affect the reset.
+func (c *client) explainMarkers(ctx context.Context, led []cli.Partition, found offsetMap, ms int64, advice string) {
+	if c.checkedOffsets == nil {
+		c.checkedOffsets = map[cli.OffsetResult]bool{}
+	}
+	var offsets []cli.OffsetResult
+	for _, p := range led {
+		if o := (cli.OffsetResult{Partition: p, Offset: found[partitionKey(p)]}); !c.checkedOffsets[o] {
+			c.checkedOffsets[o], offsets = true, append(offsets, o)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, markerCheckTimeout)
+	defer cancel()
+	markers := clusterlog.FindMarkers(ctx, c.admin, offsets)
+	if len(markers) == 0 {
+		return
+	}
+	cluster, err := clusterlog.ConnectQuietly(ctx, c.env, c.settings)
+	if err != nil {
+		return
+	}
+	defer cluster.Close()
+	names := slices.SortedFunc(maps.Keys(markers), kafka.TopicPartition.Compare)
+	hits := make([]*logsearch.MarkerHit, len(names))
+	var checks errgroup.Group
+	checks.SetLimit(concurrentMarkerChecks)
+	for i, p := range cluster.Open(names) {
+		checks.Go(func() error {
+			hits[i] = p.CheckMarker(markers[names[i]], ms, new(scan.Usage))
+			return ctx.Err()
+		})
+	}
+	err = checks.Wait()
+	reported := false
+	for i, hit := range hits {
+		if hit != nil {
+			reported = true
+			c.env.Advise("%s: %v", names[i], hit)
+		}
+	}
+	if err != nil {
+		c.env.Advise("some new offsets are transaction markers, and not all could be checked in time for older records " +
+			"after them; use tidemark log find --time")
+	}
+	if reported {
+		c.env.Advise("%s", advice)
+	}
+}
