@@ -24,7 +24,7 @@ func scanWhole(t *testing.T, l *Log) (all []written) {
 	defer it.Close()
 	for _, s := range l.Placed {
 		ms, from, largest := min(previous, s.From), max(s.BaseOffset, l.Start), record.NoTimestamp
-		if s.NoTimestamps {
+		if s.NoTimestamps || s.hasOnlyMarkers() {
 			ms = s.To
 		}
 		reach := func(offset, timestamp int64) {

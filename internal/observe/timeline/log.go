@@ -188,8 +188,9 @@ func (l *Log) chain() {
 	previous := new(Segment)
 	for i := range l.Placed {
 		s := &l.Placed[i]
-		if s.data != nil && s.data.times == nil && previous.SizeBytes > 0 { // it has only markers
-			s.From, s.To = previous.To, previous.To
+		if s.hasOnlyMarkers() {
+			l.placeMarkers(i, previous)
+			continue
 		}
 		s.floor, s.ceiling = min(previous.To, s.From), s.To
 		if s.SizeBytes > 0 && !s.NoTimestamps {
@@ -208,7 +209,7 @@ func (l *Log) TimeRange(nowMs int64) (from, to int64, err error) {
 	var future *Segment // the last segment that starts in the past and ends in the future
 	for i := range l.Placed {
 		s := &l.Placed[i]
-		if s.SizeBytes == 0 || s.NextOffset <= l.Start {
+		if s.SizeBytes == 0 || s.NextOffset <= l.Start || s.hasOnlyMarkers() && s.NextOffset < l.End {
 			continue
 		}
 		if from == lastMs {

@@ -97,6 +97,20 @@ func (f *edgeFinder) sampleHasLateData() bool {
 	return false
 }
 
+func (s *Segment) hasOnlyMarkers() bool { return s.data != nil && s.data.times == nil }
+
+// placeMarkers gives segment i, which has only markers, the time of the data before it, or else of that after it.
+func (l *Log) placeMarkers(i int, previous *Segment) {
+	s := &l.Placed[i]
+	hasData := func(s Segment) bool { return s.SizeBytes > 0 && !s.hasOnlyMarkers() }
+	if previous.SizeBytes > 0 {
+		s.To = previous.To
+	} else if n := slices.IndexFunc(l.Placed[i:], hasData); n >= 0 {
+		s.To = l.Placed[i+n].From
+	}
+	s.From, s.floor, s.ceiling = s.To, s.To, s.To
+}
+
 func isData(h record.Header) bool { return !h.IsControl() && h.Count != 0 }
 
 // usesTimeOf reports whether the timestamps of a batch determine its place in a chart.
