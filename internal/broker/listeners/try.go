@@ -76,9 +76,10 @@ func (l *Listener) Mechanism(name string) sasl.Mechanism {
 	return nil
 }
 
-// CertificateUser returns the user for a client certificate, unless the listener uses SASL or no mapping rule applies.
+// CertificateUser returns the user for a client certificate, unless the listener uses SASL, requests no certificate,
+// or has no mapping rule for it.
 func (l *Listener) CertificateUser(c *x509.Certificate) (user string, ok bool) {
-	if l.certificates == nil || l.SASL != nil {
+	if l.certificates == nil || l.SASL != nil || !l.Stores().RequestsCertificate() {
 		return "", false
 	}
 	user, err := l.Stores().User(c)

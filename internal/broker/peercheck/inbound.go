@@ -70,7 +70,7 @@ func (p probe) principalOn(l *listeners.Listener) (_ auth.Principal, known bool)
 	case len(p.inbound.Chains) != 1:
 		return auth.Principal{}, false
 	}
-	return p.principalOf(l, p.inbound.Chains[0][0])
+	return principalOf(l, p.inbound.Chains[0][0])
 }
 
 // checkConnection returns the first step at which the connection of a peer to the node's listener would fail.

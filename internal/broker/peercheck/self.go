@@ -95,14 +95,10 @@ func (c *checker) checkOwnListener(ctx context.Context, l *listeners.Listener, t
 	return c.checkOwnPrincipal(ctx, l, t, principal, peers)
 }
 
-func (ch channel) asksForCertificates() bool {
-	return slices.Contains([]string{"required", "requested"}, strings.ToLower(ch.settings.Text("ssl.client.auth")))
-}
-
 // principalOf returns the principal of a client certificate, if the node's listener identifies clients that way.
-func (ch channel) principalOf(l *listeners.Listener, certificate []byte) (_ auth.Principal, known bool) {
+func principalOf(l *listeners.Listener, certificate []byte) (_ auth.Principal, known bool) {
 	parsed, err := x509.ParseCertificate(certificate)
-	if err != nil || !ch.asksForCertificates() {
+	if err != nil {
 		return auth.Principal{}, false
 	}
 	user, known := l.CertificateUser(parsed)
@@ -117,7 +113,7 @@ func sharesPrincipal(l *listeners.Listener, own auth.Principal, peers []probe) (
 		principal, known := p.principalOn(l)
 		if !known {
 			certain = false
-			principal, known = p.principalOf(l, p.certificate)
+			principal, known = principalOf(l, p.certificate)
 		}
 		shared = shared || known && principal == own
 	}

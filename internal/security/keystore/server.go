@@ -55,7 +55,7 @@ func (s *Server) configureClientAuth() error {
 	default:
 		return fmt.Errorf("%s is %q: use required, requested or none", clientAuth, mode)
 	}
-	asks := s.config.ClientAuth != tls.NoClientCert
+	asks := s.RequestsCertificate()
 	switch err := s.loadTrustStore(); {
 	case errors.Is(err, errNoTrust) && !asks: // such a listener works in Kafka
 		s.warn("the truststore is unusable, but the listener does not need it: %v", err)
@@ -81,12 +81,15 @@ func (s *Server) verifyClient(state tls.ConnectionState) error {
 	return nil
 }
 
+// RequestsCertificate reports whether the listener asks its clients for a certificate.
+func (s *Server) RequestsCertificate() bool { return s.config.ClientAuth != tls.NoClientCert }
+
 // RequiresCertificate reports whether the listener rejects a client that [Server.CheckClient] does not accept.
 func (s *Server) RequiresCertificate() bool { return s.config.ClientAuth == tls.RequireAnyClientCert }
 
 // CheckClient returns an error unless the listener would identify a client by one of its chains.
 func (s *Server) CheckClient(chains []Chain) error {
-	if len(chains) == 0 || s.config.ClientAuth == tls.NoClientCert {
+	if len(chains) == 0 || !s.RequestsCertificate() {
 		return errors.New("the client sends no certificate")
 	}
 	return VerifyAny(s.config, chains)
@@ -133,7 +136,7 @@ func (s *Server) Handshake(ctx context.Context, plain net.Conn) (*tls.Conn, *x50
 		leaf := rejected.UnverifiedCertificates[0]
 		return nil, leaf, errors.New(describeRejection("client", leaf, rejected.Err))
 	}
-	if err != nil && s.config.ClientAuth != tls.NoClientCert && watched.answered.Load() && !isAborted(err) {
+	if err != nil && s.RequestsCertificate() && watched.answered.Load() && !isAborted(err) {
 		return nil, nil, fmt.Errorf("the client sent no usable certificate: %w. %s", err, unusableAdvice)
 	}
 	if err != nil {
