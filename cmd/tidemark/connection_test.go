@@ -32,12 +32,51 @@ func expectCommand(t *testing.T, line string, status int, texts ...string) {
 	}
 }
 
-func TestDefaultConfigFile(t *testing.T) {
+func startNodeWithLogin(t *testing.T) (address, dir string) {
 	n := testnode.NewStandalone(t, testnode.InProcess{}, map[string]string{"sasl.enabled.mechanisms": "PLAIN",
 		"listener.name.login.plain.sasl.jaas.config": "org.apache.kafka.common.security.plain.PlainLoginModule " +
 			`required user_ann="topsecret";`})
-	address := n.AddListener("LOGIN", "SASL_PLAINTEXT")
+	address = n.AddListener("LOGIN", "SASL_PLAINTEXT")
 	n.Start(t)
+	return address, n.Dir()
+}
+
+func TestKcatFileOnTheCommandLine(t *testing.T) {
+	address, _ := startNodeWithLogin(t)
+	file := certs.File(t, []byte(librdkafkaLogin+"auto.offset.reset=smallest\nmetadata.broker.list="+address))
+	const consume = "kafka-console-consumer --topic orders --partition 0 --offset 0 --max-messages 1"
+	for _, line := range []string{"kafka-topics --create --topic orders %s", "kafka-console-producer --topic orders %s",
+		"kafka-console-producer --topic orders --producer.config FILE", consume + " %s", consume + " --consumer.config FILE",
+		"kafka-cluster cluster-id %s", "kafka-cluster cluster-id --config FILE", "kafka-features %s describe",
+		"kafka-transactions %s list", "kafka-metadata-quorum %s describe --status", "kafka-groups --list %s",
+		"kafka-configs --describe --topic orders %s", "kafka-reassign-partitions --list %s", "kafka-get-offsets %s",
+		"kafka-consumer-groups --list %s", "kafka-log-dirs --describe %s", "kafka-broker-api-versions %s",
+		"kafka-leader-election --election-type preferred --all-topic-partitions --admin.config FILE",
+		"kafka-verifiable-producer --topic orders --max-messages 1 %s",
+		"kafka-producer-perf-test --topic orders --num-records 1 --record-size 1 --throughput -1 %s"} {
+		expectCommand(t, strings.NewReplacer("%s", "--command-config "+file, "FILE", file).Replace(line), 0, "!sasl")
+	}
+	for _, login := range []string{"sasl.username=ann\nsasl.password=topsecret",
+		"sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username=ann password=topsecret;",
+	} {
+		mustWrite(t, file, []byte(login+"\nsasl.mechanism=PLAIN\nbootstrap.servers="+address))
+		expectCommand(t, consume+" --command-property security.protocol=SASL_PLAINTEXT --command-config "+file, 0, "hello")
+	}
+}
+
+func TestNoCredentialIsDroppedSilently(t *testing.T) {
+	address, _ := startNodeWithLogin(t)
+	keys := []string{"https.ca.location", "sasl.kerberos.keytab", "sasl.oauthbearer.assertion.file",
+		"sasl.oauthbearer.assertion.private.key.pem", "sasl.oauthbearer.client.credentials.client.id",
+		"sasl.oauthbearer.token.endpoint.url", "ssl.engine.factory.class", "ssl.engine.location", "ssl.key.password"}
+	file := certs.File(t, []byte(librdkafkaLogin+strings.Join(keys, "=topsecret\n")+"=topsecret"))
+	for _, command := range []string{"kafka-topics --list", "why"} {
+		expectCommand(t, command+" --bootstrap-server "+address+" --command-config "+file, 0, keys...)
+	}
+}
+
+func TestDefaultConfigFile(t *testing.T) {
+	address, dir := startNodeWithLogin(t)
 	other := tidemarktest.Start(t, tidemarktest.Options{}) // it rejects a client that tries to log in
 	must.Succeed(t, other.CreateTopic(t.Context(), "orders", 1, nil))
 	file := certs.File(t,
@@ -45,7 +84,7 @@ func TestDefaultConfigFile(t *testing.T) {
 	otherFile := certs.File(t, []byte("bootstrap.servers="+other.Addr()))
 	announced := "using the cluster at " + address + " (from " + cli.ConfigVariable
 
-	expectCommand(t, "kafka-topics --list --command-config "+file+" --bootstrap-server "+address, 1, "!using")
+	expectCommand(t, "kafka-topics --list --command-config "+file+" --bootstrap-server "+address, 0, "!using")
 	expectCommand(t, "cluster rebalance", 1, "specify the cluster")
 	expectCommand(t, "why --command-config "+file, 0, address)
 
@@ -104,8 +143,8 @@ func TestDefaultConfigFile(t *testing.T) {
 	expectCommand(t, "log cat", 2, cli.ConfigVariable, "no such file")
 	expectCommand(t, "kafka-topics --list --bootstrap-server "+other.Addr(), 1, "no such file")
 	expectCommand(t, "__complete log cat --topic o", 0, "!orders", "!no such file")
-	expectCommand(t, "log cat --topic orders "+n.Dir(), 0, "hello", "!.missing")
-	expectCommand(t, "why --about lookups "+n.Dir(), 0, "!.missing")
+	expectCommand(t, "log cat --topic orders "+dir, 0, "hello", "!.missing")
+	expectCommand(t, "why --about lookups "+dir, 0, "!.missing")
 }
 
 func TestCommandsWarnAboutUnusedCredentials(t *testing.T) {

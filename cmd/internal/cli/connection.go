@@ -95,10 +95,14 @@ func (c Connection) read(env *Env, readFile func(string) (*clientfile.File, erro
 	if c.File == "" && env.OnDefaultConfig != nil {
 		env.OnDefaultConfig(name)
 	}
+	printWarnings(env, name, file)
+	return file, nil
+}
+
+func printWarnings(env *Env, name string, file *clientfile.File) {
 	for _, warning := range file.Warnings {
 		env.Advise("warning: %s: %s", name, warning)
 	}
-	return file, nil
 }
 
 func (c Connection) inScope(file *clientfile.File) bool {

@@ -15,7 +15,9 @@ import (
 type Properties map[string]string
 
 // Properties loads the properties file given in the option. Without the option, the result is empty.
-func (o *Option) Properties() (Properties, error) {
+func (o *Option) Properties() (Properties, error) { return o.load(LoadProperties) }
+
+func (o *Option) load(read func(name string) (Properties, error)) (Properties, error) {
 	if !o.Has() {
 		return Properties{}, nil
 	}
@@ -23,15 +25,12 @@ func (o *Option) Properties() (Properties, error) {
 	if err != nil {
 		return nil, err
 	}
-	return LoadProperties(name)
+	return read(name)
 }
 
 // LoadProperties is like [ReadProperties], but resolves config provider placeholders. It leaves resolution errors to
-// [NewClient], because command-line options may still override the affected settings.
+// the caller. For the config file of a client, use [Env.ClientSettings].
 func LoadProperties(name string) (Properties, error) {
-	if name == defaultFile {
-		return loadDefaultFile()
-	}
 	settings, err := ReadProperties(name)
 	if err == nil {
 		settings, _ = settings.Resolved()
@@ -43,17 +42,21 @@ func LoadProperties(name string) (Properties, error) {
 // A missing file is a Failure with the file's name as its text, as in Java.
 func ReadProperties(name string) (Properties, error) {
 	data, err := textfile.ReadBytes(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, Fail("java.nio.file.NoSuchFileException", "%s", name)
-	}
 	if err != nil {
-		return nil, Fail("java.io.IOException", "%s", err)
+		return nil, readFailure(name, err)
 	}
 	entries, err := properties.ParseSaved(data)
 	if err != nil {
 		return nil, BadArgument("%s: %s", name, err)
 	}
 	return properties.Map(entries), nil
+}
+
+func readFailure(name string, err error) *Failure {
+	if errors.Is(err, fs.ErrNotExist) {
+		return Fail("java.nio.file.NoSuchFileException", "%s", name)
+	}
+	return Fail("java.io.IOException", "%s", err)
 }
 
 // Resolved returns a copy of p with config provider placeholders resolved. On error, the copy is partially resolved.

@@ -1,10 +1,11 @@
 package cli
 
 import (
+	"errors"
+	"io/fs"
 	"maps"
 	"slices"
 	"strings"
-	"sync/atomic"
 
 	"tidemark/cmd/internal/clientfile"
 	"tidemark/internal/config"
@@ -13,8 +14,12 @@ import (
 // defaultFile is the value of a tool's --command-config that stands for the file in [ConfigVariable].
 const defaultFile = "$" + ConfigVariable
 
-// parsedDefaultFile is what [ToolDefaults] has read, or nil after an error. A pipe cannot be read again.
-var parsedDefaultFile atomic.Pointer[clientfile.File]
+// toolFile is the client config file that [ToolDefaults] has read. It is kept because a pipe cannot be read again.
+type toolFile struct {
+	name     string
+	settings Properties
+	err      error
+}
 
 // The options of Kafka's tools that take a client's config file, and those that take single settings.
 var (
@@ -23,32 +28,55 @@ var (
 	propertyOptions = []string{"command-property", "consumer-property", "producer-property", "producer-props"}
 )
 
-// ToolDefaults returns the options that [ConfigVariable] adds to the command line of one of Kafka's tools. given has
-// the options on that line. Names have no dashes in front.
+// ToolDefaults reads the client config file of one of Kafka's tools, from its command line or else from
+// [ConfigVariable], and returns the options that the file adds. given has the options on the command line. Names have
+// no dashes in front.
 func ToolDefaults(env *Env, given map[string][]string) map[string]string {
 	has := func(name string) bool { _, found := given[name]; return found }
-	if slices.ContainsFunc(fileOptions, has) {
-		return nil
+	overrides := Properties{}
+	for _, name := range propertyOptions {
+		overrides.Merge(KeyValues(given[name]))
 	}
-	hasAddress := has("bootstrap-server") || has("bootstrap-controller") ||
-		slices.ContainsFunc(propertyOptions, func(name string) bool {
-			_, found := KeyValues(given[name])["bootstrap.servers"]
-			return found
-		})
-	var c Connection
-	defaults := map[string]string{"command-config": defaultFile}
-	file, err := c.read(env, clientfile.Read)
-	parsedDefaultFile.Store(file)
-	switch {
-	case err != nil: // the tool fails when it loads the file, but may first complain about a missing address
-		env.Advise("%v", err)
-	case file == nil:
-		return nil
-	case file.Brokers != "" && !hasAddress:
-		defaults["bootstrap-server"] = file.Brokers
-		c.Announce(env, file.Brokers)
+	defaults, brokers := map[string]string{}, ""
+	if i := slices.IndexFunc(fileOptions, has); i < 0 {
+		if env.toolFile, brokers = readDefaultFile(env); env.toolFile != nil {
+			defaults["command-config"] = defaultFile
+		}
+	} else if names := given[fileOptions[i]]; len(names) > 0 {
+		env.toolFile, brokers = readToolFile(env, names[len(names)-1], overrides)
+	}
+	_, hasAddress := overrides["bootstrap.servers"]
+	if brokers != "" && !hasAddress && !has("bootstrap-server") && !has("bootstrap-controller") {
+		if defaults["bootstrap-server"] = brokers; env.toolFile.name == defaultFile {
+			Connection{}.Announce(env, brokers)
+		}
 	}
 	return defaults
+}
+
+// ClientSettings returns the settings in the client config file of one of Kafka's tools, in Java's spelling.
+func (e *Env) ClientSettings(name string) (Properties, error) {
+	file := e.toolFile
+	if file == nil || file.name != name {
+		file, _ = readToolFile(e, name, nil)
+	}
+	return maps.Clone(file.settings), file.err
+}
+
+// ClientSettings is like [Env.ClientSettings] for the file in the option. Without the option, the result is empty.
+func (o *Option) ClientSettings(env *Env) (Properties, error) { return o.load(env.ClientSettings) }
+
+func readToolFile(env *Env, name string, overrides Properties) (_ *toolFile, brokers string) {
+	file, err := clientfile.ReadForKafkaTool(name, overrides)
+	if unreadable, ok := errors.AsType[*fs.PathError](err); ok && unreadable.Path == name {
+		return &toolFile{name: name, err: readFailure(name, err)}, ""
+	}
+	if err != nil {
+		env.Advise("%v", err) // the tool may first complain about a missing address
+		return &toolFile{name: name, err: BadArgument("%s", err)}, ""
+	}
+	printWarnings(env, name, file)
+	return &toolFile{name: name, settings: file.Settings}, file.Brokers
 }
 
 // addDefaults applies [ToolDefaults] if the tool is going to connect to a cluster.
@@ -71,19 +99,23 @@ func (p *Parser) addDefaults(env *Env) {
 	}
 }
 
-// loadDefaultFile omits the settings that only a producer or only a consumer has. With the file's group.id or
+// readDefaultFile omits the settings that only a producer or only a consumer has. With the file's group.id or
 // transactional.id, a tool would disrupt the application that the file was written for.
-func loadDefaultFile() (Properties, error) {
-	file := parsedDefaultFile.Load()
-	if file == nil { // ToolDefaults has printed the reason
-		return nil, Fail(ClassConfigException, "The file in %s cannot be used", ConfigVariable)
+func readDefaultFile(env *Env) (_ *toolFile, brokers string) {
+	file, err := Connection{}.read(env, clientfile.Read)
+	if err != nil {
+		env.Advise("%v", err) // the tool may first complain about a missing address
+		err = Fail(ClassConfigException, "The file in %s cannot be used", ConfigVariable)
+		return &toolFile{name: defaultFile, err: err}, ""
+	}
+	if file == nil {
+		return nil, ""
 	}
 	producer, consumer := config.ProducerKeys().Names(), config.ConsumerKeys().Names()
-	settings := maps.Clone(file.Settings)
-	maps.DeleteFunc(settings, func(key, _ string) bool {
+	maps.DeleteFunc(file.Settings, func(key, _ string) bool {
 		return isRegistryKey(key) || key != apiTimeoutKey && slices.Contains(producer, key) != slices.Contains(consumer, key)
 	})
-	return settings, nil
+	return &toolFile{name: defaultFile, settings: file.Settings}, file.Brokers
 }
 
 // isRegistryKey reports whether a key configures the client of a schema registry.

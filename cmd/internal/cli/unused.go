@@ -32,8 +32,9 @@ func WarnUnused(env *Env, kind ClientKind, settings Properties, used ...string) 
 func describeUnused(settings Properties, used []string) string {
 	var unused []string
 	for key := range settings {
-		if !slices.Contains(alwaysUsed, key) && !slices.Contains(used, key) &&
-			!strings.HasPrefix(key, login.AssertionPrefix) && !strings.HasPrefix(key, provider.Key) {
+		forAssertion := strings.HasPrefix(key, login.AssertionPrefix) && slices.Contains(config.ProducerKeys().Names(), key)
+		if !slices.Contains(alwaysUsed, key) && !slices.Contains(used, key) && !forAssertion &&
+			!strings.HasPrefix(key, provider.Key) {
 			unused = append(unused, key)
 		}
 	}

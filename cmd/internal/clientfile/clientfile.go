@@ -18,7 +18,7 @@ import (
 type File struct {
 	// Brokers is a comma-separated list of addresses. It may be empty.
 	Brokers string
-	// Settings has everything except the addresses.
+	// Settings has everything except the addresses, which only [ReadForKafkaTool] keeps.
 	Settings map[string]string
 	// Warnings lists the security settings that have no effect.
 	Warnings []string
@@ -69,6 +69,9 @@ func (f *File) ignoreUnusedCredentials() {
 	case "SASL_PLAINTEXT":
 		f.ignore("security.protocol is SASL_PLAINTEXT instead of SASL_SSL", tlsStores...)
 	}
+	if !strings.EqualFold(f.text(mechanismKey), "OAUTHBEARER") {
+		f.ignore("sasl.mechanism is not OAUTHBEARER", oauthCredentials...)
+	}
 }
 
 func (f *File) protocol() string {
@@ -80,6 +83,7 @@ func (f *File) translate() (err error) {
 	f.rename("metadata.broker.list", "bootstrap.servers")
 	f.Brokers = f.takeAddresses("bootstrap.servers", protocol)
 	delete(f.Settings, "bootstrap.controllers") // it would conflict with the address of a broker
+	f.rename("sasl.mechanisms", mechanismKey)
 	f.ignoreUnusedCredentials()
 	switch protocol {
 	case "PLAINTEXT":

@@ -64,6 +64,7 @@ func TestTranslation(t *testing.T) {
 		{javaStore + "\\\n  " + certs.Password, "ssl.keystore.password", certs.Password},
 		{javaStore + `a\-b`, "ssl.keystore.password", `a\-b`},
 		{"ssl.ca.location=probe\n" + tlsFile + `client.id=a\:b`, "client.id", "a:b"},
+		{plainFile + `sasl.password=a\=b\:c\\=d\e`, "password", `a=b:c\=d\e`},
 		{provider + plainFile + "sasl.password=${env:CLIENT_PASSWORD}", "password", `a"b`},
 		{saslFile + "sasl.mechanisms=GSSAPI", "useTicketCache", "true"},
 		{saslFile + "sasl.kerberos.keytab=/a.keytab", "keyTab", "/a.keytab"},

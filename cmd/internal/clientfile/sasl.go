@@ -28,14 +28,16 @@ var (
 	passwordKeys = []string{"sasl.username", "sasl.password"}
 	kerberosKeys = []string{"sasl.kerberos.principal", "sasl.kerberos.keytab"}
 	oidcKeys     = []string{"sasl.oauthbearer.client.id", "sasl.oauthbearer.client.secret",
-		"sasl.oauthbearer.extensions"}
+		"sasl.oauthbearer.extensions", "https.ca.location", "https.ca.pem"}
+	oauthCredentials = []string{"sasl.oauthbearer.client.credentials.client.id", clientSecretKey,
+		"sasl.oauthbearer.token.endpoint.url", "sasl.oauthbearer.assertion.file",
+		"sasl.oauthbearer.assertion.private.key.file", "sasl.oauthbearer.assertion.private.key.passphrase"}
 	loginKeys       = slices.Concat(passwordKeys, kerberosKeys, oidcKeys, []string{unsecuredKey})
-	saslCredentials = slices.Concat(loginKeys, []string{jaasKey, clientSecretKey})
+	saslCredentials = slices.Concat(loginKeys, []string{jaasKey}, oauthCredentials)
 )
 
 // translateSASL turns librdkafka's credentials into a JAAS config.
 func (f *File) translateSASL() (err error) {
-	f.rename("sasl.mechanisms", mechanismKey)
 	if f.has(mechanismKey) {
 		f.Settings[mechanismKey] = strings.ToUpper(f.text(mechanismKey))
 	}
@@ -45,9 +47,6 @@ func (f *File) translateSASL() (err error) {
 	}
 	if !slices.Contains([]string{"", "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER", "GSSAPI"}, mechanism) {
 		return errors.New("sasl.mechanism must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI")
-	}
-	if mechanism != "OAUTHBEARER" {
-		f.ignore("sasl.mechanism is not OAUTHBEARER", clientSecretKey)
 	}
 	if f.overridden(loginKeys, jaasKey) {
 		return nil

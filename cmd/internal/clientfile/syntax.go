@@ -93,6 +93,9 @@ func hasKey(lines, patterns []string) bool {
 	})
 }
 
+// kcatEscapes are the only escapes that kcat decodes.
+var kcatEscapes = strings.NewReplacer(`\=`, "=", `\:`, ":")
+
 // takeLiteral returns the settings whose keys match. It clears their lines, so that the others keep their numbers.
 func takeLiteral(lines, patterns []string) map[string]string {
 	settings := map[string]string{}
@@ -108,7 +111,7 @@ func takeLiteral(lines, patterns []string) map[string]string {
 		if strings.HasSuffix(key, ".pem") {
 			i += pemLines(lines[i:]) - 1
 		}
-		settings[key] = strings.Join(append([]string{value}, lines[first+1:i+1]...), "\n")
+		settings[key] = strings.Join(append([]string{kcatEscapes.Replace(value)}, lines[first+1:i+1]...), "\n")
 		clear(lines[first : i+1])
 	}
 	return settings

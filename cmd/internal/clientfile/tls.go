@@ -29,7 +29,8 @@ var (
 	identityKeys = []string{"ssl.certificate.location", "ssl.certificate.pem", "ssl.key.location", "ssl.key.pem"}
 	truststores  = []string{"ssl.truststore.location", "ssl.truststore.certificates"}
 	keystores    = []string{"ssl.keystore.location", "ssl.keystore.certificate.chain", "ssl.keystore.key"}
-	tlsStores    = slices.Concat(caKeys, identityKeys, truststores, keystores)
+	keyPasswords = []string{"ssl.key.password", "ssl.keystore.password"}
+	tlsStores    = slices.Concat(caKeys, identityKeys, truststores, keystores, keyPasswords)
 )
 
 // TranslateTLS adds Java's equivalents of librdkafka's ssl.* settings. If it cannot read a certificate or key, it still
@@ -104,7 +105,7 @@ func (f *File) translateIdentity() error {
 	chain, chainErr := f.pem("ssl.certificate")
 	key, keyErr := f.pem("ssl.key")
 	if chain == "" || key == "" {
-		f.ignore(incomplete, slices.Concat(identityKeys, []string{"ssl.key.password", "ssl.keystore.password"})...)
+		f.ignore(incomplete, slices.Concat(identityKeys, keyPasswords)...)
 		return cmp.Or(chainErr, keyErr)
 	}
 	store := map[string]string{"ssl.keystore.type": "PEM", "ssl.keystore.certificate.chain": chain,

@@ -40,7 +40,7 @@ func (c *command) run(ctx context.Context, args []string) error {
 	if err := c.parse(c.env, args); err != nil {
 		return err
 	}
-	settings, err := c.clientSettings()
+	settings, err := c.clientSettings(c.env)
 	if err != nil {
 		return err
 	}

@@ -112,11 +112,11 @@ func (o *options) warnIgnoredOptions(env *cli.Env, kind auth.PatternType) {
 		"--operation has no effect without a principal: this removes the ACLs of all operations.")
 }
 
-func (o *options) clientSettings() (cli.Properties, error) {
+func (o *options) clientSettings(env *cli.Env) (cli.Properties, error) {
 	settings := cli.Properties{}
 	file, err := o.commandFile.Value()
 	if err == nil && file != "" {
-		settings, err = cli.LoadProperties(file)
+		settings, err = env.ClientSettings(file)
 	}
 	if err != nil {
 		return nil, err

@@ -28,10 +28,11 @@ func printFailure(env *cli.Env, f *cli.Failure) {
 
 // bootstrapSettings reads the settings file, if one is given. --bootstrap-server or --bootstrap-controller replaces
 // the addresses in it.
-func bootstrapSettings(file string, given bool, values argparse.Values) (settings cli.Properties, err error) {
+func bootstrapSettings(env *cli.Env, file string, given bool, values argparse.Values,
+) (settings cli.Properties, err error) {
 	settings = cli.Properties{}
 	if given {
-		if settings, err = cli.LoadProperties(file); err != nil {
+		if settings, err = env.ClientSettings(file); err != nil {
 			return nil, err
 		}
 	}
@@ -50,7 +51,7 @@ func isUnsupported(err error) bool {
 }
 
 func newAdmin(env *cli.Env, bootstrap, commandFile *cli.Option, clientID string) (*cli.Admin, error) {
-	settings, err := clientSettings(bootstrap, commandFile, clientID)
+	settings, err := clientSettings(env, bootstrap, commandFile, clientID)
 	if err != nil {
 		return nil, err
 	}
@@ -58,9 +59,9 @@ func newAdmin(env *cli.Env, bootstrap, commandFile *cli.Option, clientID string)
 }
 
 // clientSettings reads the settings file and adds the brokers. clientID applies unless the file has its own.
-func clientSettings(bootstrap, commandFile *cli.Option, clientID string) (cli.Properties, error) {
+func clientSettings(env *cli.Env, bootstrap, commandFile *cli.Option, clientID string) (cli.Properties, error) {
 	var r cli.OptionReader
-	settings := r.Settings(bootstrap, commandFile)
+	settings := r.Settings(env, bootstrap, commandFile)
 	if clientID != "" && settings["client.id"] == "" {
 		settings["client.id"] = clientID
 	}

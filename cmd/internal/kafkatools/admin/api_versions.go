@@ -54,7 +54,7 @@ func (o *apiVersionsOptions) run(ctx context.Context, env *cli.Env, args []strin
 	if err := cli.Require(o.bootstrap); err != nil {
 		return err
 	}
-	settings, err := clientSettings(o.bootstrap, o.commandFile, "admin-1")
+	settings, err := clientSettings(env, o.bootstrap, o.commandFile, "admin-1")
 	if err != nil {
 		return err
 	}

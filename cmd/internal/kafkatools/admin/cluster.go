@@ -101,7 +101,7 @@ func clusterSettings(env *cli.Env, values argparse.Values) (cli.Properties, erro
 			"Use --command-config instead.")
 		file, given = values.Text("--config")
 	}
-	return bootstrapSettings(file, given, values)
+	return bootstrapSettings(env, file, given, values)
 }
 
 func printEndpoints(env *cli.Env, nodes []kmsg.DescribeClusterResponseBroker, controllers bool) {

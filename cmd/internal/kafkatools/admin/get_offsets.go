@@ -80,7 +80,7 @@ func getOffsets(ctx context.Context, env *cli.Env, o *getOffsetsOptions, args []
 	if err != nil {
 		return err
 	}
-	settings, err := o.commandConfig.Properties()
+	settings, err := o.commandConfig.ClientSettings(env)
 	if err != nil {
 		return err
 	}

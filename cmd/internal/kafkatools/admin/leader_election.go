@@ -191,7 +191,7 @@ func (o *electionOptions) connect(env *cli.Env) (*cli.Admin, error) {
 	if o.adminFile.Has() {
 		file = o.adminFile
 	}
-	settings, err := clientSettings(o.bootstrap, file, "")
+	settings, err := clientSettings(env, o.bootstrap, file, "")
 	if err != nil {
 		return nil, err
 	}

@@ -61,7 +61,7 @@ func runQuorum(ctx context.Context, env *cli.Env, args []string) int {
 }
 
 func runQuorumCommand(ctx context.Context, env *cli.Env, command string, values argparse.Values) error {
-	settings, err := bootstrapSettings(values["--command-config"], values["--command-config"] != "", values)
+	settings, err := bootstrapSettings(env, values["--command-config"], values["--command-config"] != "", values)
 	if err != nil {
 		return err
 	}

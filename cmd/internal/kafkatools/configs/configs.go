@@ -195,7 +195,7 @@ func (c *configsCommand) main(ctx context.Context, args []string) error {
 }
 
 func (c *configsCommand) connect() error {
-	settings, err := c.commandConfig.Properties()
+	settings, err := c.commandConfig.ClientSettings(c.env)
 	if err != nil {
 		return err
 	}

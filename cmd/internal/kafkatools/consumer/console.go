@@ -246,7 +246,7 @@ func warnDeprecated(env *cli.Env, old, successor *cli.Option) {
 
 // readSettings collects the consumer's configs under their Kafka names.
 func (o *consumerOptions) readSettings(env *cli.Env, c *consumeConfig) (err error) {
-	p, err := o.commandConfig.Properties()
+	p, err := o.commandConfig.ClientSettings(env)
 	if err != nil {
 		return err
 	}

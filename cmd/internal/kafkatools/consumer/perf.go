@@ -92,7 +92,7 @@ func (o *consumerPerfOptions) run(ctx context.Context, env *cli.Env, args []stri
 			fmt.Fprintln(env.Stdout, o.header())
 		}
 		var c *consumerPerf
-		if c, err = o.read(); err == nil && o.share {
+		if c, err = o.read(env); err == nil && o.share {
 			err = c.runShare(ctx, env)
 		} else if err == nil {
 			err = c.run(ctx, env)
@@ -134,9 +134,9 @@ func (o *consumerPerfOptions) check(env *cli.Env, args []string) error {
 }
 
 // read parses the options, in the same order as Kafka's tool.
-func (o *consumerPerfOptions) read() (c *consumerPerf, err error) {
+func (o *consumerPerfOptions) read(env *cli.Env) (c *consumerPerf, err error) {
 	c = &consumerPerf{detailed: o.detailed.Has(), metrics: o.printMetrics.Has(), perMember: o.perMember.Has()}
-	if c.settings, err = o.readSettings(); err != nil {
+	if c.settings, err = o.readSettings(env); err != nil {
 		return nil, err
 	}
 	records := o.records
@@ -168,12 +168,12 @@ func (o *consumerPerfOptions) read() (c *consumerPerf, err error) {
 	return c, err
 }
 
-func (o *consumerPerfOptions) readSettings() (cli.Properties, error) {
+func (o *consumerPerfOptions) readSettings(env *cli.Env) (cli.Properties, error) {
 	file := o.commandConfig
 	if o.consumerConfig.Has() {
 		file = o.consumerConfig
 	}
-	p, err := file.Properties()
+	p, err := file.ClientSettings(env)
 	if err != nil {
 		return nil, err
 	}

@@ -46,7 +46,7 @@ func newAllTypesOptions() *allTypesOptions {
 func runAllTypes(ctx context.Context, env *cli.Env, args []string) int {
 	o := newAllTypesOptions()
 	r := cli.OptionReader{Err: o.parse(env, args)}
-	if settings := r.Settings(o.bootstrap, o.commandConfig); r.Err == nil {
+	if settings := r.Settings(env, o.bootstrap, o.commandConfig); r.Err == nil {
 		r.Err = env.CommandFailed("groups", "org.apache.kafka.tools.GroupsCommand", o.listGroups(ctx, env, settings))
 	}
 	return o.parser.Finish(env, r.Err, env.PrintFailure)

@@ -174,7 +174,7 @@ func (c *groupsCommand) connect() error {
 		if err != nil {
 			return err
 		}
-		if settings, err = cli.LoadProperties(file); err != nil {
+		if settings, err = c.env.ClientSettings(file); err != nil {
 			return runtimeFailure(err)
 		}
 	}

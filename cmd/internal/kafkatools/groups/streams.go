@@ -54,7 +54,7 @@ func (s *streamsReset) connect() (err error) {
 		file = s.configFile
 	}
 	var r cli.OptionReader
-	if s.group, s.settings = r.Text(s.application), r.Settings(s.bootstrap, file); r.Err != nil {
+	if s.group, s.settings = r.Text(s.application), r.Settings(s.env, s.bootstrap, file); r.Err != nil {
 		return r.Err
 	}
 	s.admin, err = cli.NewAdmin(s.env, s.settings)

@@ -111,7 +111,7 @@ func produceLines(ctx context.Context, env *cli.Env, o *producerOptions, args []
 	if err != nil {
 		return err
 	}
-	settings, err := o.settings()
+	settings, err := o.settings(env)
 	if err != nil {
 		return err
 	}
@@ -185,8 +185,8 @@ func (o *producerOptions) lineReader(env *cli.Env) (*lineReader, error) {
 
 // settings returns the producer's configs. Dedicated options override individual properties, which override the file.
 // An option's default applies only if the config is not set elsewhere.
-func (o *producerOptions) settings() (cli.Properties, error) {
-	p, err := o.commandConfig.Properties()
+func (o *producerOptions) settings(env *cli.Env) (cli.Properties, error) {
+	p, err := o.commandConfig.ClientSettings(env)
 	if err != nil {
 		return nil, err
 	}

@@ -110,6 +110,6 @@ func (o *latencyOptions) parse(env *cli.Env, args []string) (*latencyRun, error)
 	l.headerKeySize = atLeast(o.headerKeySize, 0, natural)
 	l.headerValueSize = atLeast(o.headerValueSize, -1, natural+" or -1 for null header value")
 	l.headers = atLeast(o.headers, 0, natural)
-	l.topic, l.settings = r.Text(o.topic), r.Settings(o.bootstrap, o.commandConfig)
+	l.topic, l.settings = r.Text(o.topic), r.Settings(env, o.bootstrap, o.commandConfig)
 	return l, r.Err
 }

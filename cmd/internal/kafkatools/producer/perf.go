@@ -168,7 +168,7 @@ func (p *producerPerf) readSettings(env *cli.Env, v argparse.Values) error {
 	}
 	p.settings = cli.Properties{}
 	if file != "" {
-		loaded, err := cli.LoadProperties(file)
+		loaded, err := env.ClientSettings(file)
 		if err != nil {
 			return err
 		}

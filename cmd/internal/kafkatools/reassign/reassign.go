@@ -152,7 +152,7 @@ func (j *job) run(ctx context.Context) error {
 }
 
 func (j *job) connect() error {
-	settings, err := j.commandFile.Properties()
+	settings, err := j.commandFile.ClientSettings(j.env)
 	if err != nil {
 		return err
 	}

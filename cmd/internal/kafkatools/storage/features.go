@@ -83,7 +83,7 @@ func runFeatures(ctx context.Context, env *cli.Env, args []string) int {
 func runOnCluster(ctx context.Context, env *cli.Env, command string, values argparse.Values) (err error) {
 	settings := cli.Properties{}
 	if file, given := values.Text("--command-config"); given {
-		if settings, err = cli.LoadProperties(file); err != nil {
+		if settings, err = env.ClientSettings(file); err != nil {
 			return err
 		}
 	}

@@ -160,7 +160,7 @@ func (c *topicsCommand) prepare(args []string) error {
 }
 
 func (c *topicsCommand) connect() error {
-	settings, err := c.commandConfig.Properties()
+	settings, err := c.commandConfig.ClientSettings(c.env)
 	if err != nil {
 		return err
 	}

@@ -112,7 +112,7 @@ func runTransactions(ctx context.Context, env *cli.Env, args []string) int {
 	settings := cli.Properties{}
 	if file, ok := values.Text("--command-config"); ok {
 		var err error
-		if settings, err = cli.LoadProperties(file); err != nil {
+		if settings, err = env.ClientSettings(file); err != nil {
 			return transactionsFailed(env, wrapError("Failed to load admin client properties", err))
 		}
 	}

@@ -1,0 +1,63 @@
+package clientfile
+
+import (
+	"maps"
+	"strings"
+)
+
+const consumerPackage = "org.apache.kafka.clients.consumer."
+
+// javaValues translates the values that only librdkafka accepts, for the keys that both clients have.
+var javaValues = map[string]map[string]string{
+	"auto.offset.reset": {"smallest": "earliest", "beginning": "earliest", "largest": "latest", "end": "latest",
+		"error": "none"},
+	"partition.assignment.strategy": {"range": consumerPackage + "RangeAssignor",
+		"roundrobin":         consumerPackage + "RoundRobinAssignor",
+		"cooperative-sticky": consumerPackage + "CooperativeStickyAssignor"},
+}
+
+// ReadForKafkaTool is like [Read], for a file on the command line of one of Kafka's tools. A file with only Java's
+// settings stays as it is, so that the tool reports its mistakes as Kafka does. overrides has the single settings on
+// that command line, which can decide whether the file's credentials are used.
+func ReadForKafkaTool(name string, overrides map[string]string) (*File, error) {
+	return read(name, func(f *File) error {
+		f.translateValues()
+		original := File{Settings: maps.Clone(f.Settings)}
+		if !f.hasLibrdkafkaSettings() {
+			f.Brokers = original.takeAddresses("bootstrap.servers", f.protocol())
+			return nil
+		}
+		for key, value := range overrides {
+			if matches(key, []string{"security.protocol", "sasl.*", "ssl.*"}) && !matches(key, librdkafkaKeys) {
+				f.Settings[key] = value
+			}
+		}
+		err := f.translate()
+		if original.has("bootstrap.servers") && f.Brokers != "" {
+			f.Settings["bootstrap.servers"] = f.Brokers
+		}
+		return err
+	})
+}
+
+func (f *File) hasLibrdkafkaSettings() bool {
+	for key := range f.Settings {
+		if matches(key, librdkafkaKeys) || matches(key, librdkafkaTuning) {
+			return true
+		}
+	}
+	usesTicketCache := f.has(serviceKey) && !f.hasJavaLogin()
+	return usesTicketCache || strings.EqualFold(f.text(hostCheck), "none")
+}
+
+func (f *File) translateValues() {
+	for key, values := range javaValues {
+		items := strings.Split(f.Settings[key], ",")
+		for i, item := range items {
+			if value, found := values[strings.TrimSpace(item)]; found {
+				items[i] = value
+				f.Settings[key] = strings.Join(items, ",")
+			}
+		}
+	}
+}
