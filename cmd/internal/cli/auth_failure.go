@@ -59,7 +59,7 @@ const handshakeTimeout = 5 * time.Second
 
 // addEnabledMechanisms adds the broker's enabled mechanisms to the error for an unsupported SASL mechanism. The client
 // library drops that list, so an unauthenticated client requests it again.
-func addEnabledMechanisms(ctx context.Context, settings Properties, f *Failure) {
+func addEnabledMechanisms(ctx context.Context, env *Env, settings Properties, f *Failure) {
 	mechanism := settings.Get("sasl.mechanism", "GSSAPI")
 	form := "Client SASL mechanism '%s' not enabled in the server, enabled mechanisms are [%s]"
 	if f.Code == kerr.IllegalSaslState.Code {
@@ -73,12 +73,12 @@ func addEnabledMechanisms(ctx context.Context, settings Properties, f *Failure) 
 	if plain["security.protocol"] != "SSL" {
 		plain["security.protocol"] = "PLAINTEXT"
 	}
-	security, err := securityOptions(plain)
+	security, err := readSecurity(env, plain)
 	if err != nil {
 		return
 	}
 	seeds := strings.Split(settings["bootstrap.servers"]+settings["bootstrap.controllers"], ",")
-	client, err := kgo.NewClient(append(security, kgo.SeedBrokers(seeds...), kgo.RequestRetries(0))...)
+	client, err := kgo.NewClient(append(security.clientOptions(), kgo.SeedBrokers(seeds...), kgo.RequestRetries(0))...)
 	if err != nil {
 		return
 	}
@@ -122,7 +122,7 @@ func LogAuthFailure(ctx context.Context, env *Env, kind ClientKind, settings Pro
 	if f == nil {
 		return nil
 	}
-	addEnabledMechanisms(ctx, settings, f)
+	addEnabledMechanisms(ctx, env, settings, f)
 	prefix := logPrefix(kind, settings)
 	first, _, _ := strings.Cut(settings["bootstrap.servers"]+settings["bootstrap.controllers"], ",")
 	host, port, _ := HostPort(strings.TrimSpace(first))

@@ -74,7 +74,7 @@ func newClient(env *Env, kind ClientKind, settings Properties, more []kgo.Opt) (
 	if err != nil {
 		return nil, err
 	}
-	security, err := securityOptions(settings)
+	security, err := readSecurity(env, settings)
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +90,7 @@ func newClient(env *Env, kind ClientKind, settings Properties, more []kgo.Opt) (
 			brief: env.BriefWarnings || IsTerminal(Unescaped(env.Stderr))}),
 		kgo.WithHooks(&protocolAdvice{env: env, protocol: strings.ToUpper(settings.Get("security.protocol", "PLAINTEXT"))}),
 	}
-	return kgo.NewClient(slices.Concat(options, security, more, env.ClientOptions)...)
+	return kgo.NewClient(slices.Concat(options, security.clientOptions(), more, env.ClientOptions)...)
 }
 
 func logPrefix(kind ClientKind, settings Properties) string {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
 
+	"tidemark/cmd/internal/mskiam"
 	"tidemark/internal/java/jaas"
 	"tidemark/internal/java/textfile"
 	"tidemark/internal/security/login"
@@ -28,11 +29,11 @@ func LoadSecurity(env *Env, settings Properties) (Security, error) {
 		return Security{}, err
 	}
 	AdviseUnused(env, settings)
-	return readSecurity(resolved)
+	return readSecurity(env, resolved)
 }
 
 // readSecurity reads security.protocol, and the TLS and SASL settings if the protocol uses them.
-func readSecurity(settings Properties) (s Security, err error) {
+func readSecurity(env *Env, settings Properties) (s Security, err error) {
 	s.Protocol = strings.ToUpper(strings.TrimSpace(settings.Get("security.protocol", "PLAINTEXT")))
 	switch s.Protocol {
 	case "PLAINTEXT", "SASL_PLAINTEXT":
@@ -43,31 +44,31 @@ func readSecurity(settings Properties) (s Security, err error) {
 			"(case insensitive): PLAINTEXT, SASL_PLAINTEXT, SASL_SSL, SSL", s.Protocol)
 	}
 	if err == nil && strings.HasPrefix(s.Protocol, "SASL_") {
-		s.SASL, err = saslMechanism(settings)
+		s.SASL, err = saslMechanism(env, settings)
 	}
 	return s, err
 }
 
-func securityOptions(settings Properties) (options []kgo.Opt, _ error) {
-	s, err := readSecurity(settings)
-	if err != nil {
-		return nil, err
-	}
+func (s Security) clientOptions() (options []kgo.Opt) {
 	if s.TLS != nil {
 		options = append(options, dialTLS(s.TLS))
 	}
 	if s.SASL != nil {
 		options = append(options, kgo.SASL(s.SASL))
 	}
-	return options, nil
+	return options
 }
 
 // saslMechanism creates the SASL mechanism of a tool, and reports config errors as Kafka's clients do.
-func saslMechanism(settings Properties) (sasl.Mechanism, error) {
-	env := login.Environment{Properties: jaas.SystemProperties(os.Getenv("KAFKA_OPTS")), Getenv: os.Getenv,
+func saslMechanism(env *Env, settings Properties) (mechanism sasl.Mechanism, err error) {
+	host := login.Environment{Properties: jaas.SystemProperties(os.Getenv("KAFKA_OPTS")), Getenv: os.Getenv,
 		ReadText: textfile.Read, ReadBytes: textfile.ReadBytes, ReadDir: os.ReadDir, Stat: os.Stat, Now: time.Now,
 		RandomText: rand.Text}
-	mechanism, err := login.ForTool(env, settings)
+	if mskiam.Selected(settings) {
+		mechanism, err = mskiam.New(host, settings, env.Advise)
+	} else {
+		mechanism, err = login.ForTool(host, settings)
+	}
 	if err != nil {
 		return nil, &Failure{Class: ClassKafkaException, Message: "Failed to create new NetworkClient", Cause: AsFailure(err)}
 	}

@@ -5,7 +5,7 @@ import (
 )
 
 func TestSASLConfigErrorHasJavaTrace(t *testing.T) {
-	_, err := saslMechanism(Properties{"sasl.mechanism": "PLAIN",
+	_, err := saslMechanism(new(Env), Properties{"sasl.mechanism": "PLAIN",
 		"sasl.jaas.config": "org.apache.kafka.common.security.plain.PlainLoginModule required;"})
 	const cause = `javax.security.auth.login.LoginException: PLAIN needs username="…" and password="…" in the JAAS ` +
 		"configuration\n"

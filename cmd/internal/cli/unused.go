@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"tidemark/cmd/internal/clientfile"
+	"tidemark/cmd/internal/mskiam"
 	"tidemark/internal/config"
 	"tidemark/internal/config/provider"
 	"tidemark/internal/security/login"
@@ -30,6 +31,9 @@ func WarnUnused(env *Env, kind ClientKind, settings Properties, used ...string) 
 }
 
 func describeUnused(settings Properties, used []string) string {
+	if mskiam.Selected(settings) {
+		used = append(slices.Clip(used), mskiam.ClientHandlerKey)
+	}
 	var unused []string
 	for key := range settings {
 		forAssertion := strings.HasPrefix(key, login.AssertionPrefix) && slices.Contains(config.ProducerKeys().Names(), key)

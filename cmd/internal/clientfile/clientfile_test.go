@@ -99,7 +99,7 @@ func TestMessages(t *testing.T) {
 		{saslFile + "sasl.mechanism=PLAIN " + password, "sasl.mechanism must be"},
 		{saslFile + password, "need sasl.mechanism"},
 		{plainFile, "needs sasl.username and sasl.password"},
-		{saslFile + "sasl.mechanism=AWS_MSK_IAM", "Amazon MSK is not supported"},
+		{saslFile + password + "sasl.mechanism=AWS_MSK_IAM", "warning: ignoring sasl.password"},
 		{tlsFile + "ssl.ca.location=missing", "warning: ssl.ca.location: open missing"},
 		{saslFile + "sasl.jaas.config=topsecret\nssl.ca.location=missing", "warning: ssl.ca.location: open missing"},
 		{tlsFile + "ssl.certificate.location=missing\nssl.key.location=missing", "continuing without this setting"},

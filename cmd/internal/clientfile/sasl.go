@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/cmd/internal/mskiam"
 	"tidemark/internal/java/jaas"
 	"tidemark/internal/java/properties"
 	"tidemark/internal/security/kerberos"
@@ -25,6 +26,7 @@ const (
 )
 
 var (
+	mechanisms   = []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER", "GSSAPI", mskiam.Mechanism}
 	passwordKeys = []string{"sasl.username", "sasl.password"}
 	kerberosKeys = []string{"sasl.kerberos.principal", "sasl.kerberos.keytab"}
 	oidcKeys     = []string{"sasl.oauthbearer.client.id", "sasl.oauthbearer.client.secret",
@@ -42,11 +44,8 @@ func (f *File) translateSASL() (err error) {
 		f.Settings[mechanismKey] = strings.ToUpper(f.text(mechanismKey))
 	}
 	mechanism := f.text(mechanismKey)
-	if mechanism == "AWS_MSK_IAM" || strings.HasPrefix(f.text(handlerKey), "software.amazon.msk.") {
-		return errors.New("IAM authentication for Amazon MSK is not supported: use the cluster's SCRAM or TLS listener")
-	}
-	if !slices.Contains([]string{"", "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER", "GSSAPI"}, mechanism) {
-		return errors.New("sasl.mechanism must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI")
+	if mechanism != "" && !slices.Contains(mechanisms, mechanism) {
+		return errors.New("sasl.mechanism must be one of " + strings.Join(mechanisms, ", "))
 	}
 	if f.overridden(loginKeys, jaasKey) {
 		return nil
@@ -56,6 +55,8 @@ func (f *File) translateSASL() (err error) {
 	}
 	var used []string
 	switch {
+	case mechanism == mskiam.Mechanism:
+		f.setJAAS(mskiam.LoginModule, nil)
 	case mechanism == "PLAIN" || strings.HasPrefix(mechanism, "SCRAM-"):
 		used, err = passwordKeys, f.passwordLogin()
 	case mechanism == "OAUTHBEARER" && strings.EqualFold(f.text("sasl.oauthbearer.method"), "oidc"):

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/cmd/internal/mskiam"
 	"tidemark/internal/cluster/peer"
 )
 
@@ -149,6 +150,10 @@ func (c *checker) explainRejection(conn *connection, err error) *problem {
 	reason := strings.NewReplacer("authenticate with "+name+": ", "", ": "+kerr.SaslAuthenticationFailed.Error(), "",
 		kerr.SaslAuthenticationFailed.Error()+": ", "").Replace(errors.Unwrap(err).Error())
 	p := wrongCredentials.problem("authentication with %s failed: %.300s.", name, reason)
+	if mskiam.Is(c.Security.SASL) {
+		return p.advise("Check that the IAM policy allows kafka-cluster:Connect, that the credentials have not expired, " +
+			"and that this machine's clock is right. The JAAS option awsDebugCreds=true shows where they come from.")
+	}
 	switch name {
 	case "GSSAPI":
 		return p.advise("Check the principal in sasl.jaas.config, and that the broker's keytab has a key for "+

@@ -96,6 +96,12 @@ func (b *bearer) Authenticate(ctx context.Context, _ string) (sasl.Session, []by
 	return b, b.firstMessage(token), authenticationFailed(err)
 }
 
+// BearerSession starts an OAUTHBEARER exchange with a token that the caller has obtained.
+func BearerSession(token string) (_ sasl.Session, firstMessage []byte) {
+	b := new(bearer)
+	return b, b.firstMessage(token)
+}
+
 func (b *bearer) firstMessage(token string) []byte {
 	return []byte("n,,\x01auth=Bearer " + token + "\x01" + b.extensions + "\x01")
 }

@@ -24,30 +24,30 @@ func ForTool(env Environment, settings map[string]string) (sasl.Mechanism, error
 	if err := in.checkSupported(name); err != nil {
 		return nil, err
 	}
-	modules, err := in.modules()
+	modules, err := ClientModules(env, settings)
 	if err != nil {
 		return nil, err
 	}
 	return in.withModules(name, modules)
 }
 
-// modules returns the module of sasl.jaas.config, or else those of the section KafkaClient in the JAAS file.
-func (cc clientConfig) modules() ([]jaas.Module, error) {
-	if text, ok := cc.settings["sasl.jaas.config"]; ok {
+// ClientModules returns the module of sasl.jaas.config, or else those of the section KafkaClient in the JAAS file.
+func ClientModules(env Environment, settings map[string]string) ([]jaas.Module, error) {
+	if text, ok := settings["sasl.jaas.config"]; ok {
 		module, err := jaas.Parse(text)
 		if err != nil {
 			return nil, badArgument("%s", err)
 		}
 		return []jaas.Module{module}, nil
 	}
-	name := cc.env.Properties[jaas.FileProperty]
+	name := env.Properties[jaas.FileProperty]
 	if name != "" {
 		const class = "java.lang.SecurityException"
-		text, err := cc.env.ReadText(name)
+		text, err := env.ReadText(name)
 		if err != nil {
 			return nil, fail(class, "java.io.IOException: %s", err)
 		}
-		file, err := jaas.ParseFile([]byte(text), cc.env.Properties)
+		file, err := jaas.ParseFile([]byte(text), env.Properties)
 		if err != nil {
 			return nil, fail(class, "java.io.IOException: Configuration Error: %s: %s", name, err)
 		}

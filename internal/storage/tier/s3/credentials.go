@@ -46,7 +46,7 @@ func newKeyring(s tier.S3, region string) (*keyring, error) {
 		return nil, fmt.Errorf("storage.aws.credentials.provider.class asks for %s, but the AWS_ variables do not set that "+
 			"up, or specify another role: correct them, or remove the key", s.CredentialSource)
 	}
-	return &keyring{sources: sources}, nil
+	return &keyring{sources: sources, advice: howToSetKeys}, nil
 }
 
 // keyFile is the file of storage.aws.credentials.file. It is read for each request, which is cheap compared with the
@@ -95,7 +95,7 @@ func sourcesOf(nw network.Network, wanted tier.CredentialSource, region string) 
 	if v, _ := new(credentials.EnvAWS).RetrieveWithCredContext(nil); !v.SignerType.IsAnonymous() {
 		sources = append(sources, source{tier.FromEnvironment, func() (credentials.Value, error) { return v, nil }})
 	}
-	profile := source{tier.FromProfile, func() (credentials.Value, error) { return profileKeys(nw) }}
+	profile := profileSource(nw, os.Getenv("AWS_PROFILE"))
 	endpoint := "" // minio-go's default for the kind of role
 	role := source{fetch: func() (credentials.Value, error) { return fetchWith(nw, &credentials.IAM{Endpoint: endpoint}) }}
 	// minio-go chooses among the three roles by the same variables, in this order.
@@ -141,13 +141,13 @@ var shownProfileErrors = []string{"profile ", "section ", "open ", "exec", "exit
 // so requests are sent under another identity: that of the profile's own keys, or of the next source.
 func IgnoredRole(s tier.S3) error {
 	if k, err := newKeyring(s, s.Region); err == nil && len(k.sources) > 0 && k.sources[0].name == tier.FromProfile {
-		return checkProfileRole()
+		return checkProfileRole(os.Getenv("AWS_PROFILE"))
 	}
 	return nil
 }
 
-func checkProfileRole() error {
-	name := cmp.Or(os.Getenv("AWS_PROFILE"), "default")
+func checkProfileRole(name string) error {
+	name = cmp.Or(name, "default")
 	home, _ := os.UserHomeDir() // without a home directory, only the environment variables apply
 	for variable, base := range map[string]string{"AWS_CONFIG_FILE": "config",
 		"AWS_SHARED_CREDENTIALS_FILE": "credentials"} {
@@ -156,26 +156,31 @@ func checkProfileRole() error {
 			continue // minio-go reads the same file, and reports the error
 		}
 		if file.Section(name).HasKey("role_arn") || file.Section("profile "+name).HasKey("role_arn") {
-			return fmt.Errorf("profile %q has role_arn, which is not supported: set AWS_PROFILE to another profile with "+
+			return fmt.Errorf("profile %q has role_arn, which is not supported: use another profile with "+
 				`"credential_process = aws configure export-credentials --profile %[1]s"`, name)
 		}
 	}
 	return nil
 }
 
-func profileKeys(nw network.Network) (credentials.Value, error) {
-	v, err := fetchWith(nw, new(credentials.FileAWSCredentials))
+// profileSource reads the default profile if name is empty.
+func profileSource(nw network.Network, name string) source {
+	return source{tier.FromProfile, func() (credentials.Value, error) { return profileKeys(nw, name) }}
+}
+
+func profileKeys(nw network.Network, name string) (credentials.Value, error) {
+	v, err := fetchWith(nw, &credentials.FileAWSCredentials{Profile: name})
 	if err == nil && v.AccessKeyID != "" {
 		return v, nil
 	}
 	begins := func(prefix string) bool { return strings.HasPrefix(err.Error(), prefix) }
 	absent := err == nil || errors.Is(err, fs.ErrNotExist) && begins("open ") || begins("section ") || begins("$HOME")
 	switch {
-	case absent && os.Getenv("AWS_PROFILE") == "":
+	case absent && name == "":
 		return v, errNotSetUp
 	case err == nil:
-		return v, cmp.Or(checkProfileRole(),
-			errors.New("AWS_PROFILE has neither keys, nor a credential_process, nor single sign-on"))
+		return v, cmp.Or(checkProfileRole(name),
+			fmt.Errorf("profile %q has neither keys, nor a credential_process, nor single sign-on", name))
 	case slices.ContainsFunc(shownProfileErrors, begins):
 		return v, err
 	default:

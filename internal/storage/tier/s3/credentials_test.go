@@ -175,7 +175,7 @@ func TestEndpointsOfRoles(t *testing.T) {
 			}
 			fmt.Fprint(w, `{"Code":"Success"}`)
 		})
-		if _, err := firstKeys(sourcesOf(nw, tier.AnySource, "us-east-1")); err == nil {
+		if _, err := firstKeys(sourcesOf(nw, tier.AnySource, "us-east-1"), howToSetKeys); err == nil {
 			t.Errorf("%s: a response without keys is accepted", variables)
 		}
 		if len(hosts) == 0 || <-hosts != want {

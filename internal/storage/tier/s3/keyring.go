@@ -39,6 +39,7 @@ type keyring struct {
 	// which may take seconds.
 	local   func() (keys, error)
 	sources []source
+	advice  string // for the error if no source has credentials
 
 	mu      locks.Mutex
 	current *keys
@@ -79,7 +80,7 @@ func (r *keyring) get(ctx context.Context) (keys, error) {
 
 func (r *keyring) renew(job *renewal) {
 	defer close(job.done)
-	job.keys, job.err = firstKeys(r.sources)
+	job.keys, job.err = firstKeys(r.sources, r.advice)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.pending, r.renewAt = nil, time.Now().Add(renewalPause)
@@ -102,7 +103,7 @@ func (r *keyring) expire() bool {
 
 // firstKeys returns the credentials of the first configured source. If that source fails, it does not try the next one,
 // which could have another identity.
-func firstKeys(sources []source) (keys, error) {
+func firstKeys(sources []source, advice string) (keys, error) {
 	for _, s := range sources {
 		value, err := s.fetch()
 		if errors.Is(err, errNotSetUp) {
@@ -112,9 +113,9 @@ func firstKeys(sources []source) (keys, error) {
 			err = errors.New("the response has no keys")
 		}
 		if err != nil {
-			return keys{}, fmt.Errorf("no credentials from %s: %s; %s", s.name, err.Error(), howToSetKeys)
+			return keys{}, fmt.Errorf("no credentials from %s: %s; %s", s.name, err.Error(), advice)
 		}
 		return keys{value, string(s.name)}, nil
 	}
-	return keys{}, errors.New("no credentials: " + howToSetKeys)
+	return keys{}, errors.New("no credentials: " + advice)
 }
