@@ -15,6 +15,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/clustercmd"
+	"tidemark/cmd/internal/connectcheck"
 	"tidemark/cmd/internal/container"
 	"tidemark/cmd/internal/copytopic"
 	"tidemark/cmd/internal/kafkatools/acls"
@@ -56,7 +57,7 @@ func main() {
 func run(ctx context.Context, env *cli.Env, args []string) int {
 	own, defaultConfig := *env, ""
 	own.OnDefaultConfig = func(name string) { defaultConfig = name }
-	status := dispatch(ctx, &own, args)
+	status := connectcheck.Supervise(ctx, &own, func(ctx context.Context) int { return dispatch(ctx, &own, args) })
 	if (status == 1 || status == 2) && defaultConfig != "" { // the command line does not show this possible cause
 		env.Advise("the client settings came from %s (%s)", defaultConfig, cli.ConfigVariable)
 	}

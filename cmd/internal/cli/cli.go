@@ -39,6 +39,8 @@ type Env struct {
 	BriefWarnings bool
 	// OnDefaultConfig is called when a command uses the file in [ConfigVariable]. It may be nil.
 	OnDefaultConfig func(name string)
+	// Connections may be nil.
+	Connections ConnectionObserver
 
 	toolFile *toolFile // may be nil
 }

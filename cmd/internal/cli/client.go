@@ -88,7 +88,10 @@ func newClient(env *Env, kind ClientKind, settings Properties, more []kgo.Opt) (
 		kgo.RetryBackoffFn(Backoff),
 		kgo.WithHooks(&connectLog{env: env, kind: kind, prefix: logPrefix(kind, settings),
 			brief: env.BriefWarnings || IsTerminal(Unescaped(env.Stderr))}),
-		kgo.WithHooks(&protocolAdvice{env: env, protocol: strings.ToUpper(settings.Get("security.protocol", "PLAINTEXT"))}),
+	}
+	if env.Connections != nil {
+		options = append(options, kgo.WithHooks(env.Connections.Observe(Destination{Bootstrap: strings.Join(seeds, ","),
+			Controllers: settings["bootstrap.servers"] == "", ClientID: id, Security: security})))
 	}
 	return kgo.NewClient(slices.Concat(options, security.clientOptions(), more, env.ClientOptions)...)
 }
@@ -134,6 +137,9 @@ func parseBootstrap(env *Env, list string) ([]string, error) {
 		seeds = append(seeds, net.JoinHostPort(host, strconv.Itoa(port)))
 	}
 	if len(seeds) == 0 {
+		if env.Connections != nil {
+			env.Connections.Unresolved(list)
+		}
 		return nil, Fail(ClassConfigException, "No resolvable bootstrap urls given in bootstrap.servers")
 	}
 	return seeds, nil
@@ -324,6 +330,9 @@ func sendWith[R kmsg.Response](ctx context.Context, a *Admin, call string, reque
 			return none, Fail(classErrors+"UnsupportedVersionException", "The node does not support %s", call)
 		}
 		if !await.Sleep(ctx, Backoff(tries)) {
+			if cause := context.Cause(ctx); errors.Is(cause, ErrCannotConnect) {
+				return none, AsFailure(cause)
+			}
 			return none, Fail(classTimeout, "Timed out waiting for a node assignment. Call: %s", call)
 		}
 	}
@@ -395,7 +404,6 @@ func IsUnsupported(err error) bool {
 const (
 	kgoUnknownKey   = "request key is unknown"
 	kgoBrokerTooOld = "broker is too old; the broker has already indicated it will not know how to handle the request"
-	kgoTLSAlert     = "the first three bytes received appear to be a tls alert record"
 )
 
 const adminClientClass = "org.apache.kafka.clients.admin.KafkaAdminClient"

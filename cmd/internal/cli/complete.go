@@ -34,7 +34,7 @@ func (c Connection) CompleteTopics(ctx context.Context, env *Env, prefix string)
 	ctx, cancel := context.WithTimeout(ctx, completionTimeout)
 	defer cancel()
 	silent := *env
-	silent.Stderr, silent.OnDefaultConfig = io.Discard, nil
+	silent.Stderr, silent.OnDefaultConfig, silent.Connections = io.Discard, nil, nil
 	result := make(chan []kmsg.MetadataResponseTopic, 1)
 	go func() { result <- c.topics(ctx, &silent) }() // DNS lookups and the first login ignore the context
 	var topics []kmsg.MetadataResponseTopic

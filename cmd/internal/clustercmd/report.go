@@ -191,7 +191,9 @@ func (r *runner) reportFailure(ctx context.Context, err error) {
 	if !r.claimed {
 		status = statusRejected
 	}
-	if ctx.Err() != nil {
+	if cause := context.Cause(ctx); errors.Is(cause, cli.ErrCannotConnect) {
+		err = cause
+	} else if cause != nil {
 		status, err = statusInterrupted, errors.New("interrupted")
 	}
 	r.result.Error = err.Error()

@@ -137,7 +137,7 @@ func (c *checker) explainRejection(conn *connection, err error) *problem {
 	switch {
 	case isTimeout(err):
 		return noResponse.problem("authentication and the Metadata request did not finish within %v, although the broker "+
-			"responds to ApiVersions.", c.Timeout).advise("Check the broker's log and load, or raise --timeout.")
+			"responds to ApiVersions.", c.Timeout).advise("Check the broker's log and load, or raise why's --timeout.")
 	case authenticated && errors.Is(err, peer.ErrDisconnected):
 		return noMetadata.problem("the broker responds to ApiVersions and then closes the connection at the Metadata " +
 			"request.").
@@ -200,7 +200,7 @@ func (c *checker) explainSilence(ctx context.Context, conn *connection, err erro
 	if isTimeout(err) {
 		p = noResponse.problem("the server %s, and then sends nothing within %v.", accepted, c.Timeout).
 			advise("Check whether the broker is starting, frozen or at max.connections, and that any proxy can reach it. On a " +
-				"slow network, raise --timeout.")
+				"slow network, raise why's --timeout.")
 	}
 	if conn.port == 2181 {
 		p.advice = "Port 2181 usually belongs to ZooKeeper, so use a broker's port, such as 9092. " + p.advice

@@ -219,6 +219,9 @@ func (c *copier) copyTopic(ctx context.Context) (complete bool) {
 }
 
 func orInterrupted(ctx context.Context, err error) error {
+	if cause := context.Cause(ctx); errors.Is(cause, cli.ErrCannotConnect) {
+		return cause
+	}
 	if ctx.Err() != nil {
 		return errors.New("interrupted")
 	}

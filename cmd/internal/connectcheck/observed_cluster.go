@@ -1,0 +1,81 @@
+package connectcheck
+
+import (
+	"net"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/internal/observe/why"
+)
+
+// observedCluster is a client hook that finds the addresses that have failed and never worked.
+type observedCluster struct {
+	cli.Destination
+	failed chan<- struct{}
+
+	// These fields belong to the supervisor's goroutine.
+	findings          []why.Finding
+	advertisedChecked bool
+
+	mu        sync.Mutex
+	reached   bool              // some address has worked
+	responded map[endpoint]bool // false if the address has only failed
+}
+
+// OnBrokerConnect implements kgo.HookBrokerConnect.
+func (c *observedCluster) OnBrokerConnect(b kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
+	if err != nil {
+		c.noteFailure(b)
+	}
+}
+
+// OnBrokerDisconnect implements kgo.HookBrokerDisconnect.
+func (c *observedCluster) OnBrokerDisconnect(b kgo.BrokerMetadata, _ net.Conn) { c.noteFailure(b) }
+
+// OnBrokerRead implements kgo.HookBrokerRead. Only a response after the authentication shows that an address works.
+func (c *observedCluster) OnBrokerRead(b kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
+	if k := kmsg.Key(key); err != nil || k == kmsg.ApiVersions || k == kmsg.SASLHandshake || k == kmsg.SASLAuthenticate {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.reached { // one bootstrap server is enough
+		clear(c.responded)
+	}
+	c.reached, c.responded[endpoint{b.Host, int(b.Port)}] = true, true
+}
+
+func (c *observedCluster) noteFailure(b kgo.BrokerMetadata) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	address, isBootstrap := endpoint{b.Host, int(b.Port)}, b.NodeID < 0
+	if c.responded[address] || c.reached && isBootstrap {
+		return
+	}
+	c.responded[address] = false
+	select {
+	case c.failed <- struct{}{}:
+	default:
+	}
+}
+
+func (c *observedCluster) wasReached() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.reached
+}
+
+func (c *observedCluster) isFailing() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, responded := range c.responded {
+		if !responded {
+			return true
+		}
+	}
+	return false
+}
