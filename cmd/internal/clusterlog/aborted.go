@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )
 
@@ -33,4 +35,36 @@ func (f *AbortFilter) Aborted(h *record.Header) bool {
 		delete(f.aborting, h.ProducerID)
 	}
 	return h.IsTransactional() && f.aborting[h.ProducerID]
+}
+
+// fetchWithAborts is like fetch, but also lists the aborted transactions if the query asks for them. A broker lists
+// them only for read_committed, which ends at the last stable offset.
+func (s *stream) fetchWithAborts(q fetchQuery) (fetched, error) {
+	if s.query.Aborted == nil || q.committed {
+		return s.fetch(q)
+	}
+	if q.committed = true; q.offset < s.info.Stable {
+		if f, err := s.fetch(q); err != nil || len(f.RecordBatches) > 0 || s.info.Stable == s.info.End {
+			return f, err
+		}
+	}
+	q.committed = false
+	f, err := s.fetch(q)
+	f.AbortedTransactions = abortsIn(f.RecordBatches)
+	return f, err
+}
+
+// abortsIn returns the aborted transactions whose markers are among the batches.
+func abortsIn(batches []byte) (aborts []kmsg.FetchResponseTopicPartitionAbortedTransaction) {
+	starts := map[int64]int64{} // the offset after the previous marker of each producer
+	for b, err := range batchlog.Split(batches) {
+		if h := b.Header; err == nil && h.IsControl() {
+			if aborted, _ := segment.IsAbort(h, func() ([]byte, error) { return b.Bytes, nil }); aborted {
+				aborts = append(aborts, kmsg.FetchResponseTopicPartitionAbortedTransaction{ProducerID: h.ProducerID,
+					FirstOffset: starts[h.ProducerID]})
+			}
+			starts[h.ProducerID] = h.NextOffset()
+		}
+	}
+	return aborts
 }

@@ -130,6 +130,9 @@ func (p *Partition) read(q query, emit func([]byte) error, omit func(*omission) 
 			if r.info != nil {
 				p.current.Store(r.info)
 			}
+			for _, offset := range r.aborted {
+				q.Aborted.Add(offset)
+			}
 			if err := emit(r.batches); err != nil {
 				return err
 			}

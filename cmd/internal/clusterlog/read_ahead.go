@@ -53,7 +53,8 @@ func (a *readAhead) predict(p *Partition) query {
 
 func sameQuery(a, b query) bool {
 	return a.From == b.From && a.To == b.To && a.Committed == b.Committed && sameFilter(a.Query, b.Query) &&
-		a.ContinueTo == b.ContinueTo && a.Contiguous == b.Contiguous && a.readOptions == b.readOptions
+		a.ContinueTo == b.ContinueTo && a.Contiguous == b.Contiguous && a.readOptions == b.readOptions &&
+		(a.Aborted == nil) == (b.Aborted == nil)
 }
 
 // claim returns a running stream for a query.

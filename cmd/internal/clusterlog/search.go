@@ -132,7 +132,7 @@ func (s *stream) fetchRanges(ranges []protocol.OffsetRange) (fetches []*rangeFet
 			}
 		}
 		left, fetches = left-f.maxBytes, append(fetches, f)
-		running.Go(func() { f.fetched, f.err = s.fetch(f.fetchQuery) })
+		running.Go(func() { f.fetched, f.err = s.fetchWithAborts(f.fetchQuery) })
 	}
 	running.Wait()
 	for _, f := range fetches {
@@ -145,7 +145,7 @@ func (s *stream) fetchRanges(ranges []protocol.OffsetRange) (fetches []*rangeFet
 	return fetches
 }
 
-// accept passes on the batches of a response that are new and not aborted.
+// accept passes on the batches of a response that are new and, for read_committed, not aborted.
 func (s *stream) accept(f *rangeFetch) error {
 	s.next = max(s.next, f.offset)
 	switch {
@@ -173,8 +173,11 @@ func (s *stream) accept(f *rangeFetch) error {
 			return fmt.Errorf("the log is corrupt: offset %d follows offset %d", b.Header.BaseOffset, end-1)
 		}
 		first, end, f.wholeBytes = min(first, b.Header.BaseOffset), b.Header.NextOffset(), f.wholeBytes+int64(len(b.Bytes))
-		if isAborted := aborted.Aborted(&b.Header); s.acceptBatch(r.next, &b.Header) && !isAborted {
+		if isAborted := aborted.Aborted(&b.Header); s.acceptBatch(r.next, &b.Header) && !(isAborted && f.committed) {
 			r.batches = append(r.batches, b.Bytes...) // in place
+			if isAborted {
+				r.aborted = append(r.aborted, b.Header.BaseOffset)
+			}
 		}
 		r.next = max(r.next, end)
 	}

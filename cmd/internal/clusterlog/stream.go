@@ -31,6 +31,7 @@ type stream struct {
 
 type result struct {
 	batches  []byte
+	aborted  []int64 // base offsets in batches
 	next     int64
 	omission *omission
 	info     *snapshot // set if the stream continues past the previous one

@@ -36,11 +36,12 @@ With --newest, cat prints only the newest matching record of the key in each top
 is a tombstone. That is the record with the highest offset in its partition. If several
 partitions have the key, the largest timestamp among these records decides.
 
-With --last N, cat prints the last N matching records of each partition.
+With --last N, cat prints the last N matching records of each partition. With --tail N, it
+prints the N matches with the largest timestamps in each topic, in time order.
 
 With --follow, cat then waits for new records in a running cluster, also in partitions that are
-added later. It ends with Ctrl-C, when its output is closed, or when every partition has
-reached --limit. For new records only, add --last 0.
+added later. It ends with Ctrl-C, when its output is closed, after --max-records, or when every
+partition has reached --limit. For new records only, add --last 0.
 
 With --sort time, cat merges all partitions and topics by timestamp, and --limit applies to
 the merged result. The output starts when the search has ended. A large result is sorted in a
@@ -53,6 +54,7 @@ same log directory or cluster. --schemas takes a registry's URL, a directory, or
 another topic of the cluster. JSON output gains the fields decodedKey and decodedValue.
 --key-equals then also finds its text as an encoded string or integer, or as a key's only field.
 
+Aborted records are marked in JSON and on a terminal, and otherwise listed on standard error.
 With --isolation read_committed, cat skips aborted records and stops at the first open
 transaction. In a directory, it reads little more than the selected range, except that the
 active segment of a running or killed broker must be read from its start.
@@ -65,17 +67,20 @@ const catExample = `  tidemark log cat --from 1000 --to 1100 /var/lib/kafka/orde
   tidemark log cat --from "time:2h ago" --grep 'error|fatal' /var/lib/kafka/logs-3
   tidemark log cat --key-equals a+b@example.org --topic users --newest /var/lib/kafka
   tidemark log cat --bootstrap-server kafka1:9092 --topic orders,payments --key-equals order-4711 --sort time
-  tidemark log cat --bootstrap-server kafka1:9092 --topic orders --last 10 --follow
+  tidemark log cat --bootstrap-server kafka1:9092 --topic orders --tail 10 --follow
+  tidemark log cat --bootstrap-server kafka1:9092 --topic orders --grep order-4711 --max-records 1
   tidemark log cat --decode --grep '"country":"NO"' /var/lib/kafka/orders-0
   tidemark log cat --format json --isolation read_committed --limit 10 /var/lib/kafka/orders-0`
 
 type catOptions struct {
 	from, to, key, grep, format, isolation, sort string
 	keyEquals, keyHex                            *string // nil if not given; a key may be empty
-	limit                                        int64
+	limit, maxRecords                            int64
 	control, newest, explain, headers            bool
 	decodeFlags
 	tailFlags
+
+	lines *lineWriter // nil if the records are not printed
 }
 
 func (a *catOptions) committed() bool   { return a.isolation == "read_committed" }
@@ -107,13 +112,14 @@ func catCommand(o *options) *cobra.Command {
 	f.StringVar(&a.isolation, "isolation", isolations[0], strings.Join(isolations, " or "))
 	f.Int64Var(&a.limit, "limit", 0,
 		"stop after this many records per partition, or in total with --sort time (0: no limit)")
+	f.Int64Var(&a.maxRecords, "max-records", 0, "stop after `N` records in total, such as 1 for the first match")
 	f.BoolVar(&a.headers, "headers", false, "show the headers in text and hex output")
 	f.BoolVar(&a.control, "control", false, "show control records too")
 	a.addTo(c)
 	a.addTailFlags(c)
 	a.addExplainFlag(c)
 	o.addClusterFlags(c)
-	noFiles(c, "from", "to", "key", "key-equals", "key-hex", "grep", "limit")
+	noFiles(c, "from", "to", "key", "key-equals", "key-hex", "grep", "limit", "max-records")
 	_ = c.RegisterFlagCompletionFunc("sort", cobra.FixedCompletions(catOrders, cobra.ShellCompDirectiveNoFileComp))
 	_ = c.RegisterFlagCompletionFunc("format", cobra.FixedCompletions(catFormats, cobra.ShellCompDirectiveNoFileComp))
 	_ = c.RegisterFlagCompletionFunc("isolation", cobra.FixedCompletions(isolations, cobra.ShellCompDirectiveNoFileComp))
@@ -142,6 +148,10 @@ func (a *catOptions) check() error {
 		return errors.New("pass only one of --key, --key-equals and --key-hex")
 	case a.limit < 0:
 		return fmt.Errorf("--limit %d: must be 0 or more", a.limit)
+	case a.maxRecords < 0:
+		return fmt.Errorf("--max-records %d: must be 0 or more", a.maxRecords)
+	case a.newest && a.maxRecords > 0:
+		return errors.New("--newest prints one record for each topic: it cannot be combined with --max-records")
 	case a.newest && !wholeKey:
 		return errors.New("--newest needs --key-equals or --key-hex; for the last record of each partition, " +
 			"use tidemark log find --time latest")
@@ -169,15 +179,18 @@ func (o *options) printRecords(args []string, a catOptions) error {
 		return err
 	}
 	out, warned := &watchedWriter{Writer: bufio.NewWriterSize(o.recordOutput(a), 64<<10)}, false
-	err = o.printInOrder(a, out, func(add func(inspect.Line) error) error {
+	a.lines = o.newLineWriter(a, out)
+	err = o.printInOrder(a, func(add func(inspect.Line) error) error {
 		return o.scanEach("cat", args, in, a, func(s partitionScan) error {
 			warn := s.wanted.Warn
 			s.wanted.Warn = func(text string) { warned = true; warn(text) }
-			to := inspect.Output{Format: o.recordFormat(a, in, s.target), Add: add, Flush: out.Flush}
+			to := inspect.Output{Format: o.recordFormat(a, in, s.target), Flush: out.Flush,
+				Add: a.lines.aborted.watchUnstable(s.target, add)}
+			a.lines.limit(&s.wanted)
 			return errors.Join(inspect.Print(o.fs, s.target, s.config, s.wanted, s.registry, to), out.Flush())
 		})
 	})
-	if err = cmp.Or(out.Flush(), err); err != nil || out.used || a.follow || o.clusterIncomplete() {
+	if err != nil || out.used || a.follow || o.clusterIncomplete() {
 		return err
 	}
 	o.explainEmptyRange(in, a, in.targets...)

@@ -67,25 +67,58 @@ type subscriber struct {
 	read     func(partitionScan) error
 	caughtUp func()
 
+	lines  *lineWriter
 	topics map[string]bool
 	starts map[kafka.TopicPartition]int64 // of the partitions that existed at the start
 	scans  map[kafka.TopicPartition]partitionScan
 }
 
-func (f *subscriber) follow(in input, a catOptions) {
+func (f *subscriber) follow(in input, a catOptions) error {
 	o := f.o
+	f.lines = a.lines
 	if o.live.registry != nil {
 		o.live.registry.OnOutage = func(err error) { o.env.Advise("waiting for the %v", err) }
 	}
 	f.topics, f.starts = map[string]bool{}, map[kafka.TopicPartition]int64{}
 	f.scans = map[kafka.TopicPartition]partitionScan{}
 	start := *cmp.Or(f.newScan(in.targets[0]).wanted.FromOffset, new(int64))
-	if start == math.MaxInt64 || a.last != nil {
+	if start == math.MaxInt64 || a.last != nil || a.tail != nil {
 		start = clusterlog.AtEnd
 	}
 	for _, tp := range o.live.selected {
 		f.topics[tp.Topic], f.starts[tp] = true, start
 	}
+	if a.tail == nil {
+		f.findStarts(in, a)
+	} else if err := f.printTail(in, a); err != nil || f.lines.full() {
+		return err
+	}
+	o.live.Follow(in.targets, a.committed(), f)
+	return nil
+}
+
+// printTail prints the existing records of --tail, so that the partitions are followed from their current ends.
+func (f *subscriber) printTail(in input, a catOptions) error {
+	scanOf := f.o.planScans(in, a, func(t target.Target) partitionScan {
+		s := f.newScan(t)
+		s.wanted.ToOffset = new(t.Source.Info().ReadableEnd(a.committed())) // compaction must not move the end
+		return s
+	})
+	for _, t := range in.targets {
+		s, err := scanOf(t)
+		if err = cmp.Or(err, f.read(s)); err != nil && f.o.ctx.Err() == nil {
+			f.Fail(t, err)
+		}
+		later := f.newScan(t)
+		later.wanted.State = s.wanted.State
+		f.scans[t.TopicPartition()] = later
+	}
+	return f.lines.flush()
+}
+
+// findStarts moves the start of each partition to the first record of --last.
+func (f *subscriber) findStarts(in input, a catOptions) {
+	o := f.o
 	scanOf := o.planScans(in, a, f.newScan)
 	o.dropOmitted(target.OpenTransaction) // its records are printed when it commits
 	for _, t := range in.targets {
@@ -99,7 +132,6 @@ func (f *subscriber) follow(in input, a catOptions) {
 		s.wanted.Window, s.wanted.State = nil, cmp.Or(s.wanted.State, new(inspect.CatState))
 		f.scans[t.TopicPartition()] = s
 	}
-	o.live.Follow(in.targets, a.committed(), f)
 }
 
 func (f *subscriber) CaughtUp() { f.caughtUp() }
@@ -128,8 +160,8 @@ func (f *subscriber) Announce(t target.Target, from, to int64) {
 func (f *subscriber) Read(t target.Target, from, to int64) error {
 	defer f.o.printOmitted()
 	s := f.scanOf(t, from, to)
-	err := f.read(s)
-	if f.o.stdout.failed != nil || s.registry.Err() != nil {
+	err := cmp.Or(f.read(s), f.lines.flush())
+	if f.lines.full() || f.o.stdout.failed != nil || s.registry.Err() != nil {
 		f.o.live.Cancel()
 	}
 	if s.wanted.Limit > 0 && s.wanted.State.Records >= s.wanted.Limit {

@@ -13,27 +13,35 @@ import (
 
 // tailFlags select the records at the end of a log.
 type tailFlags struct {
-	last   *int64 // nil if not given
-	follow bool
+	last, tail *int64 // nil if not given
+	follow     bool
 }
 
 func (a *tailFlags) addTailFlags(c *cobra.Command) {
-	c.Flags().Func("last", "only the last `N` matching records of each partition", func(text string) error {
+	c.Flags().Func("last", "only the last `N` matching records of each partition", setCount(&a.last))
+	c.Flags().Func("tail", "only the newest `N` matching records of each topic, in time order", setCount(&a.tail))
+	c.Flags().BoolVarP(&a.follow, "follow", "f", false, "keep printing new records of a running cluster")
+	noFiles(c, "last", "tail")
+}
+
+func setCount(count **int64) func(string) error {
+	return func(text string) error {
 		n, err := strconv.ParseInt(text, 10, 64)
 		if err != nil || n < 0 {
 			return errors.New("must be a number, 0 or more")
 		}
-		a.last = &n
+		*count = &n
 		return nil
-	})
-	c.Flags().BoolVarP(&a.follow, "follow", "f", false, "keep printing new records of a running cluster")
-	noFiles(c, "last")
+	}
 }
 
 func (o *options) checkTailFlags(a catOptions) error {
 	switch {
 	case a.newest && (a.last != nil || a.follow):
 		return errors.New("--newest prints one record for each topic: it cannot be combined with --last or --follow")
+	case a.tail != nil && (a.last != nil || a.newest || a.limit > 0):
+		return errors.New("--tail selects the records of a whole topic: it cannot be combined with --last, --newest or " +
+			"--limit")
 	case a.follow && !o.readsCluster():
 		return errors.New("--follow needs a running cluster: pass --bootstrap-server instead of a path")
 	case a.follow && (a.to != "" || a.sortsByTime() || a.explain):
@@ -42,16 +50,16 @@ func (o *options) checkTailFlags(a catOptions) error {
 	return nil
 }
 
-// planScans returns a function that gives the scan of a partition, narrowed to the offsets that --last or --newest
-// need. If the search for them fails, the scan covers those that were found.
+// planScans returns a function that gives the scan of a partition, narrowed to the offsets that --last, --tail or
+// --newest need. If the search for them fails, the scan covers those that were found.
 func (o *options) planScans(in input, a catOptions, newScan func(target.Target) partitionScan,
 ) func(target.Target) (partitionScan, error) {
-	if a.last == nil && !(a.newest && o.readsCluster()) {
+	if a.last == nil && a.tail == nil && !(a.newest && o.readsCluster()) {
 		return func(t target.Target) (partitionScan, error) { return newScan(t), nil }
 	}
 	newTail := func(t target.Target) *inspect.Tail {
 		s := newScan(t)
-		return inspect.NewTail(o.fs, t, s.config, s.wanted, s.registry, *cmp.Or(a.last, new(int64(1))))
+		return inspect.NewTail(o.fs, t, s.config, s.wanted, s.registry, *cmp.Or(a.last, a.tail, new(int64(1))))
 	}
 	narrowed := func(t target.Target, tail *inspect.Tail) (s partitionScan, err error) {
 		s = newScan(t)
@@ -60,7 +68,7 @@ func (o *options) planScans(in input, a catOptions, newScan func(target.Target) 
 		}
 		return s, err
 	}
-	if !o.readsCluster() {
+	if !o.readsCluster() && a.tail == nil {
 		return func(t target.Target) (partitionScan, error) {
 			tail := newTail(t)
 			inspect.FindLast(tail)
@@ -69,19 +77,22 @@ func (o *options) planScans(in input, a catOptions, newScan func(target.Target) 
 	}
 
 	// The partitions of a cluster are searched together, so that they share their requests.
-	tails, byName := make([]*inspect.Tail, len(in.targets)), map[string]*inspect.Tail{}
+	tails, byName := make([]*inspect.Tail, len(in.targets)), map[[2]string]*inspect.Tail{}
 	for i, t := range in.targets {
 		tails[i] = newTail(t)
-		byName[t.Name()] = tails[i]
+		byName[[2]string{t.Dir, t.Name()}] = tails[i]
 	}
-	if a.newest {
+	switch {
+	case a.newest:
 		inspect.FindNewest(tails...)
-	} else {
+	case a.tail != nil:
+		inspect.FindLatest(tails...)
+	default:
 		inspect.FindLast(tails...)
 	}
 	for i, t := range in.targets {
 		s, _ := narrowed(t, tails[i]) // the returned function reports the error
 		inspect.Announce(t, s.wanted, s.registry)
 	}
-	return func(t target.Target) (partitionScan, error) { return narrowed(t, byName[t.Name()]) }
+	return func(t target.Target) (partitionScan, error) { return narrowed(t, byName[[2]string{t.Dir, t.Name()}]) }
 }

@@ -3,38 +3,77 @@ package logcmd
 import (
 	"cmp"
 	"fmt"
-	"io"
+	"math"
 
 	"tidemark/internal/offline/inspect"
 )
 
+// lineWriter writes the records of all partitions, and applies --sort and --max-records.
+type lineWriter struct {
+	out     *watchedWriter
+	sorter  *inspect.TimeSorter // nil if lines are written at once
+	left    int64               // of --max-records
+	aborted abortedNotes
+}
+
+func (o *options) newLineWriter(a catOptions, out *watchedWriter) *lineWriter {
+	w := &lineWriter{out: out, left: cmp.Or(a.maxRecords, math.MaxInt64),
+		aborted: abortedNotes{stderr: o.env.Stderr, marked: o.marksAborted(a)}}
+	if a.sortsByTime() || a.tail != nil {
+		w.sorter = &inspect.TimeSorter{Limit: min(cmp.Or(a.limit, w.left), w.left), OnAborted: w.aborted.add}
+	}
+	return w
+}
+
+func (w *lineWriter) add(l inspect.Line) error {
+	if w.left--; w.sorter != nil {
+		return w.sorter.Add(l)
+	}
+	if l.Aborted {
+		w.aborted.add(l.TopicPartition, l.Offset)
+	}
+	_, err := w.out.Write(l.Text)
+	return err
+}
+
+// full reports whether the search can stop. It is false for a nil writer.
+func (w *lineWriter) full() bool { return w != nil && w.sorter == nil && w.left <= 0 }
+
+// limit makes a scan stop when the writer is full.
+func (w *lineWriter) limit(o *inspect.CatOptions) {
+	if w.sorter == nil {
+		end := w.left + cmp.Or(o.State, new(inspect.CatState)).Records
+		o.Limit = min(cmp.Or(o.Limit, end), end)
+	}
+}
+
+// flush writes the lines so far, and the notes about them. Later lines are not sorted.
+func (w *lineWriter) flush() (err error) {
+	if w.sorter != nil {
+		defer w.sorter.Close()
+		err, w.sorter = w.sorter.Finish(w.out), nil
+	}
+	err = cmp.Or(err, w.out.Flush())
+	w.aborted.print()
+	return err
+}
+
 // printInOrder runs a search, and writes its lines as --newest and --sort require. If the search fails in some
 // partitions, it still writes the lines of the others.
-func (o *options) printInOrder(a catOptions, out io.Writer, search func(add func(inspect.Line) error) error) error {
-	run := search
-	if a.newest {
-		run = func(add func(inspect.Line) error) error {
-			var newest inspect.Newest
-			err := search(newest.Add)
-			for _, l := range newest.Lines() {
-				o.describeNewest(a, l, err == nil && !o.clusterIncomplete())
-				if err := add(l); err != nil {
-					return err
-				}
-			}
+func (o *options) printInOrder(a catOptions, search func(add func(inspect.Line) error) error) (err error) {
+	defer func() { err = cmp.Or(a.lines.flush(), err) }()
+	if !a.newest {
+		return search(a.lines.add)
+	}
+	var newest inspect.Newest
+	err = search(newest.Add)
+	for _, l := range newest.Lines() {
+		o.describeNewest(a, l, err == nil && !o.clusterIncomplete())
+		if err := a.lines.add(l); err != nil {
 			return err
 		}
 	}
-	if !a.sortsByTime() {
-		return run(func(l inspect.Line) error {
-			_, err := out.Write(l.Text)
-			return err
-		})
-	}
-	sorter := inspect.TimeSorter{Limit: a.limit}
-	defer sorter.Close()
-	err := run(sorter.Add)
-	return cmp.Or(sorter.Finish(out), err)
+	return err
 }
 
 // describeNewest says why the newest record may not be the current value of its key.
@@ -46,7 +85,7 @@ func (o *options) describeNewest(a catOptions, l inspect.Line, complete bool) {
 	if l.Tombstone {
 		fmt.Fprintf(o.env.Stderr, "note: %s is a tombstone, which marks the key as deleted\n", at)
 	}
-	if l.Transactional && !a.committed() {
+	if l.Transactional && !l.Aborted && !a.committed() {
 		fmt.Fprintf(o.env.Stderr, "note: %s is part of a transaction, which may be open or aborted; for the newest "+
 			"committed record, pass --isolation read_committed\n", at)
 	}

@@ -36,7 +36,7 @@ func (o *options) recordOutput(a catOptions) io.Writer {
 }
 
 func (o *options) recordFormat(a catOptions, in input, t target.Target) inspect.Format {
-	p := recordPrinter{target: t, zone: in.zone, headers: a.headers}
+	p := recordPrinter{target: t, zone: in.zone, headers: a.headers, marksAborted: a.lines.aborted.marked}
 	if len(in.targets) > 1 || o.live.incomplete || o.live.addedPartitions {
 		p.prefix = printable.Line(t.Name()) + "\t"
 	}
@@ -63,10 +63,10 @@ func (w *watchedWriter) Write(p []byte) (int, error) {
 
 // recordPrinter has an [inspect.Format] for each value of --format.
 type recordPrinter struct {
-	target  target.Target
-	prefix  string
-	zone    *time.Location
-	headers bool
+	target                target.Target
+	prefix                string
+	zone                  *time.Location
+	headers, marksAborted bool
 }
 
 func (p recordPrinter) json(out []byte, r *inspect.DecodedRecord) ([]byte, error) {
@@ -100,6 +100,9 @@ func (p recordPrinter) text(out []byte, r *inspect.DecodedRecord) ([]byte, error
 	}
 	if p.headers {
 		out = appendHeaders(append(out, '\t'), r.Headers)
+	}
+	if r.Aborted && p.marksAborted {
+		out = append(out, "\taborted"...)
 	}
 	if r.Control != "" {
 		out = append(append(out, "\tcontrol "...), r.Control...)

@@ -52,7 +52,7 @@ func (o *options) announceCost(in input, a catOptions, wanted inspect.CatOptions
 	}
 	o.live.OnLargeScan = func(bytes int64) {
 		size := "roughly " + human.FormatBytes(bytes)
-		if a.newest || a.last != nil { // the estimate covers only the current window
+		if a.newest || a.last != nil || a.tail != nil { // the estimate covers only the current window
 			size += " or more"
 		}
 		fmt.Fprintf(o.env.Stderr, "note: the brokers cannot apply this filter, so the scan may transfer %s; %s\n",

@@ -71,7 +71,7 @@ func (k *keySearch) run(s partitionScan, read func(partitionScan) error) error {
 
 // plan looks up the key in all topics before the search, because a sample would interrupt a cluster's read-ahead.
 func (k *keySearch) plan(in input, a catOptions, wanted inspect.CatOptions, registry *schemas.Registry) {
-	if k.text == nil || registry == nil || a.last != nil && *a.last == 0 {
+	if count := cmp.Or(a.last, a.tail); k.text == nil || registry == nil || count != nil && *count == 0 {
 		return
 	}
 	byTopic := map[string][]partitionScan{}

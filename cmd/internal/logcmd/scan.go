@@ -62,8 +62,8 @@ func (o *options) scanEach(what string, args []string, in input, a catOptions, r
 		return keys.prepare(s)
 	}
 	if a.follow {
-		(&subscriber{o: o, newScan: newScan, read: read, caughtUp: keys.reportSkipped}).follow(in, a)
-		return registry.Err()
+		err := (&subscriber{o: o, newScan: newScan, read: read, caughtUp: keys.reportSkipped}).follow(in, a)
+		return cmp.Or(err, registry.Err())
 	}
 	var explanations []scanExplanation
 	defer func() { o.printExplanations(explanations, o.json || a.format == "json") }()
@@ -72,6 +72,9 @@ func (o *options) scanEach(what string, args []string, in input, a catOptions, r
 	wanted.Progress = bar.add
 	scanOf := o.planScans(in, a, newScan)
 	err = o.eachPartition(in.targets, func(t target.Target) error {
+		if a.lines.full() {
+			return nil
+		}
 		var s partitionScan
 		if a.explain {
 			cost := o.tiers.measure(t)
@@ -90,7 +93,7 @@ func (o *options) catFilter(a catOptions, in input) (w inspect.CatOptions, err e
 	if w.Range, err = o.bounds(a.from, a.to, in); err != nil {
 		return w, err
 	}
-	w.Committed, w.Control = a.committed(), a.control
+	w.Committed, w.Control, w.MarkAborted = a.committed(), a.control, a.lines != nil
 	if !a.sortsByTime() { // the earliest records can be anywhere in a partition
 		w.Limit = a.limit
 	}

@@ -43,7 +43,11 @@ func (s pointSource) Read(q scan.Query, emit func(batches []byte) error) error {
 			if b.Header.LastOffset < q.From || next >= q.To {
 				continue
 			}
-			if next = min(b.Header.NextOffset(), q.To); !q.Committed || !aborted.contain(b.Header) {
+			isAborted := aborted.contain(b.Header)
+			if isAborted {
+				q.Aborted.Add(b.Header.BaseOffset)
+			}
+			if next = min(b.Header.NextOffset(), q.To); !q.Committed || !isAborted {
 				selected = append(selected, b.Bytes...)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 
 	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka"
+	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/schemas"
 	"tidemark/internal/offline/target"
@@ -25,6 +26,8 @@ type CatOptions struct {
 	Committed bool  // return only the records that a read_committed consumer sees
 	Control   bool  // include control records
 	Limit     int64 // 0 means no limit
+	// MarkAborted sets [DecodedRecord.Aborted].
+	MarkAborted bool
 	// Warn receives a message for each part that cannot be read, and for the first record that would match a [Term] only
 	// in another notation (a near miss). It may be nil.
 	Warn     func(text string)
@@ -37,6 +40,8 @@ type CatOptions struct {
 	Window *scan.Window // may be nil
 	// State, if set, lets several calls for one partition share the limit and avoid repeated warnings.
 	State *CatState
+
+	chosen func(offset int64) bool // if set, [Print] drops the other matches
 }
 
 // CatState is what [Cat] has passed on so far.
@@ -79,6 +84,9 @@ func (o *CatOptions) searchOptions(t target.Target, registry *schemas.Registry) 
 	if !o.showsControl() { // a key index omits control records
 		options.Keys = o.Keys.IndexKeys(registry != nil)
 	}
+	if o.MarkAborted && !o.Committed {
+		options.Aborted = new(scan.AbortedBatches)
+	}
 	return options
 }
 
@@ -115,8 +123,8 @@ type Line struct {
 
 // LineInfo describes the record of a [Line].
 type LineInfo struct {
-	Offset, Timestamp        int64
-	Tombstone, Transactional bool
+	Offset, Timestamp                 int64
+	Tombstone, Transactional, Aborted bool
 }
 
 // Output tells [Print] what to do with the records.
@@ -157,8 +165,17 @@ func (c *catSink) search(fsys vfs.FS, cfg commitlog.Config, f *filter) error {
 	c.counted = c.undecoded
 	defer c.omitUndecoded()
 	from, to := o.Offsets(log)
-	if err := scan.Records(log, o.searchOptions(t, f.registry), f.newMatches, c.take); err != nil {
+	options, indexed := o.searchOptions(t, f.registry), rawlog.Aborts{FS: fsys, Dir: t.Dir}
+	if options.Aborted != nil {
+		if f.isAborted = indexed.Contains; t.Source != nil {
+			f.isAborted = options.Aborted.Contains
+		}
+	}
+	if err := scan.Records(log, options, f.newMatches, c.take); err != nil {
 		return err
+	}
+	if err := indexed.Err(); err != nil {
+		o.warn(fmt.Sprintf("%s: some aborted records may not be marked: %v", t.Name(), err))
 	}
 	if o.Committed && t.Source != nil && (o.Limit == 0 || c.Records < o.Limit) {
 		if max(from, t.Source.Info().Stable) < to {
@@ -207,6 +224,9 @@ func (c *catSink) take(m *matches) error {
 			if c.warned.add(*one.failure) {
 				c.o.warn(one.failure.text(c.target))
 			}
+			continue
+		}
+		if one.err == nil && c.o.chosen != nil && !c.o.chosen(one.info.Offset) {
 			continue
 		}
 		if err := c.visit(one); err != nil {

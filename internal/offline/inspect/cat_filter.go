@@ -15,7 +15,8 @@ type filter struct {
 	control    bool
 	registry   *schemas.Registry // may be nil
 	topic      string
-	format     Format // if nil, records are kept unformatted
+	format     Format                    // if nil, records are kept unformatted
+	isAborted  func(*record.Header) bool // may be nil
 }
 
 // matches collects the records that pass the filter, as the [scan.Part] of [Cat]. A record that the filter drops costs
@@ -30,10 +31,11 @@ type matches struct {
 
 	keyPrefilter, grepPrefilter prefilter
 
-	batch *record.Header // the current batch
-	kept  bool           // the current batch has been appended to batches
-	view  DecodedRecord  // the current record
-	grown int            // bytes of memory added by the current record
+	batch   *record.Header // the current batch
+	kept    bool           // the current batch has been appended to batches
+	aborted *bool          // of the current batch; nil until it has a match
+	view    DecodedRecord  // the current record
+	grown   int            // bytes of memory added by the current record
 }
 
 // match is a record that passed the filter, its text, a decoding failure, or a near miss.
@@ -75,7 +77,7 @@ func (m *matches) release() {
 
 // Batch skips decoding an uncompressed batch that lacks a literal which every match must contain.
 func (m *matches) Batch(h *record.Header, entry []byte, again bool) bool {
-	m.batch, m.kept = h, false
+	m.batch, m.kept, m.aborted = h, false, nil
 	if h.IsControl() && !m.control {
 		return false
 	}
@@ -112,13 +114,23 @@ func (m *matches) Add(r *record.Record) (bytes int) {
 	return m.grown
 }
 
+func (m *matches) batchAborted() bool {
+	if m.isAborted == nil || !m.batch.IsTransactional() || m.batch.IsControl() {
+		return false
+	}
+	if m.aborted == nil {
+		m.aborted = new(m.isAborted(m.batch))
+	}
+	return *m.aborted
+}
+
 func (m *matches) keepRecord(r *record.Record, key, value *schemas.Decoded) {
 	if m.format == nil {
-		own := &DecodedRecord{copyRecord(*m.batch, r), key, value}
+		own := &DecodedRecord{copyRecord(*m.batch, r), m.batchAborted(), key, value}
 		m.keep(match{record: own}, own.heldBytes())
 		return
 	}
-	m.view = DecodedRecord{borrowRecord(m.batch, r), key, value}
+	m.view = DecodedRecord{borrowRecord(m.batch, r), m.batchAborted(), key, value}
 	start := len(m.text)
 	text, err := m.format(m.text, &m.view)
 	if err != nil {
@@ -126,7 +138,7 @@ func (m *matches) keepRecord(r *record.Record, key, value *schemas.Decoded) {
 		return
 	}
 	m.text, m.view = text, DecodedRecord{}
-	info := LineInfo{r.Offset, r.Timestamp, r.Value == nil, m.batch.IsTransactional()}
+	info := LineInfo{r.Offset, r.Timestamp, r.Value == nil, m.batch.IsTransactional(), m.batchAborted()}
 	m.keep(match{text: text[start:], info: info}, len(text)-start)
 }
 

@@ -16,6 +16,7 @@ import (
 // DecodedRecord is a record with its decoded key and value. Each is nil unless it is in Confluent's wire format.
 type DecodedRecord struct {
 	Record
+	Aborted      bool             `json:"aborted,omitempty"` // set only with [CatOptions.MarkAborted]
 	DecodedKey   *schemas.Decoded `json:"decodedKey,omitempty"`
 	DecodedValue *schemas.Decoded `json:"decodedValue,omitempty"`
 }

@@ -33,8 +33,9 @@ type Tail struct {
 	windowSize      int64
 	notBefore       *int64 // if set, the remaining windows skip records with earlier timestamps
 
-	offsets  []int64 // of the last matches, ascending
-	last     Line    // the match with the highest offset, without its text
+	latest   *latestMatches // if set, it takes the matches instead of the next two fields
+	offsets  []int64        // of the last matches, ascending
+	last     Line           // the match with the highest offset, without its text
 	unstable *target.Omission
 	err      error
 }
@@ -65,6 +66,7 @@ func (l *Tail) done() bool {
 
 func (l *Tail) nextWindow() CatOptions {
 	o := l.wanted
+	o.MarkAborted = false
 	o.Window = &scan.Window{From: max(l.searched-l.windowSize, l.start), To: l.searched}
 	if o.Limit, o.FromTime = 0, cmp.Or(l.notBefore, o.FromTime); l.target.Source == nil {
 		o.Progress = nil // each scan of files accounts for the whole log
@@ -100,6 +102,10 @@ func (l *Tail) searchWindow() {
 }
 
 func (l *Tail) add(match Line) error {
+	if l.latest != nil {
+		l.latest.add(l, match)
+		return nil
+	}
 	if match.Text = nil; match.Offset >= l.last.Offset {
 		l.last = match
 	}

@@ -23,6 +23,8 @@ import (
 type TimeSorter struct {
 	Limit       int64 // write only the first lines; 0 means no limit
 	MemoryBytes int   // 0 means 16 MiB
+	// OnAborted is called for each line of an aborted record that is written. It may be nil.
+	OnAborted func(tp kafka.TopicPartition, offset int64)
 
 	partitions []kafka.TopicPartition
 	lines      []sortedLine
@@ -36,6 +38,7 @@ type TimeSorter struct {
 type sortKey struct {
 	timestamp, offset int64
 	partition         int64 // index in TimeSorter.partitions
+	aborted           int64 // 0 or 1, because the file holds only numbers
 }
 
 type sortedLine struct {
@@ -59,7 +62,10 @@ func (s *TimeSorter) Add(l Line) error {
 	if n := len(s.partitions); n == 0 || s.partitions[n-1] != l.TopicPartition {
 		s.partitions = append(s.partitions, l.TopicPartition)
 	}
-	key := sortKey{l.Timestamp, l.Offset, int64(len(s.partitions) - 1)}
+	key := sortKey{l.Timestamp, l.Offset, int64(len(s.partitions) - 1), 0}
+	if l.Aborted {
+		key.aborted = 1
+	}
 	if s.err != nil || s.cutoff != nil && s.compare(key, *s.cutoff) > 0 {
 		return s.err
 	}
@@ -108,7 +114,7 @@ func (s *TimeSorter) writeRun() (err error) {
 	w := bufio.NewWriterSize(s.file, 64<<10)
 	for _, l := range s.lines {
 		head := w.AvailableBuffer()
-		for _, n := range [...]int64{l.timestamp, l.offset, l.partition, int64(len(l.text))} {
+		for _, n := range [...]int64{l.timestamp, l.offset, l.partition, l.aborted, int64(len(l.text))} {
 			head = binary.AppendVarint(head, n)
 		}
 		_, _ = w.Write(head) // Flush returns the error
@@ -134,11 +140,19 @@ func (s *TimeSorter) Finish(w io.Writer) error {
 		return s.merge(w)
 	}
 	for _, l := range s.lines {
-		if _, err := w.Write(l.text); err != nil {
+		if err := s.write(w, l); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (s *TimeSorter) write(w io.Writer, l sortedLine) error {
+	if l.aborted != 0 && s.OnAborted != nil {
+		s.OnAborted(s.partitions[l.partition], l.offset)
+	}
+	_, err := w.Write(l.text)
+	return err
 }
 
 // merge divides the memory among the runs, and holds the text of only one line at a time.
@@ -160,7 +174,7 @@ func (s *TimeSorter) merge(w io.Writer) error {
 		if _, err := io.ReadFull(r.in, text); err != nil {
 			return err
 		}
-		if _, err := w.Write(text); err != nil {
+		if err := s.write(w, sortedLine{r.sortKey, text}); err != nil {
 			return err
 		}
 		switch err := r.next(); {
@@ -190,7 +204,7 @@ type sortedRun struct {
 }
 
 func (r *sortedRun) next() (err error) {
-	for _, n := range [...]*int64{&r.timestamp, &r.offset, &r.partition, &r.size} {
+	for _, n := range [...]*int64{&r.timestamp, &r.offset, &r.partition, &r.aborted, &r.size} {
 		if *n, err = binary.ReadVarint(r.in); err != nil {
 			return err
 		}

@@ -6,9 +6,7 @@ import (
 	"slices"
 
 	"tidemark/internal/storage/batchlog"
-	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -208,10 +206,7 @@ func (c *Cursor) IndexedAborts(from, to int64) (aborts []index.AbortedTxn) {
 		if s.Base >= to {
 			break
 		}
-		x := index.OpenTxnIndex(index.Options{
-			Files: filecache.New(c.fs, 1), Name: s.path(layout.TxnIndex), BaseOffset: s.Base, ReadOnly: true})
-		overlapping, _, _ := x.Collect(from, to)
-		_ = x.Close() // nothing was written
+		overlapping, _ := s.indexedAborts(c.fs, from, to)
 		aborts = append(aborts, overlapping...)
 	}
 	return slices.DeleteFunc(aborts, func(a index.AbortedTxn) bool { return a.LastOffset >= to })

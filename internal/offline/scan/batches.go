@@ -22,7 +22,9 @@ type Options struct {
 	Markers bool
 	// Committed makes a [Source] read as a read_committed consumer. It has no effect on files.
 	Committed bool
-	Usage     *Usage // may be nil; the bytes of files are counted only if the log was opened through Usage.Counting
+	// Aborted is passed to a [Source]; see [Query].
+	Aborted *AbortedBatches
+	Usage   *Usage // may be nil; the bytes of files are counted only if the log was opened through Usage.Counting
 	// OnCorruption receives each part of the range that cannot be read, in log order with the results. The scan skips that
 	// part, unless the callback returns an error. Without a callback, corruption is an error.
 	OnCorruption func(error) error

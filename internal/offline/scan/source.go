@@ -41,6 +41,9 @@ type Query struct {
 	filter.Filter // its offsets are not empty, and within those of Info
 	// Committed makes the source drop the batches of aborted transactions. To is then at most the last stable offset.
 	Committed bool
+	// Aborted, unless nil, receives each aborted batch before it is emitted. It may miss those from the last stable
+	// offset on.
+	Aborted *AbortedBatches
 	// Compaction during the read can remove a record in favor of one past the end in Info. If that may have happened, the
 	// source also reads from that end to the current one, but not past ContinueTo. With Contiguous, it continues at To.
 	ContinueTo int64
@@ -89,7 +92,7 @@ func readChunks(log Log, b filter.Filter, o Options, emit func(*chunk) error) er
 func (l sourceLog) query(o Options) Query {
 	q := Query{Filter: o.Window.narrow(o.in(l)), Committed: o.Committed, ContinueTo: o.endOffset(),
 		Contiguous: o.Window != nil && o.Window.Contiguous, Progress: o.Progress, Usage: o.Usage, Stopped: o.stopped}
-	if q.Keys = o.Keys; q.Committed {
+	if q.Keys, q.Aborted = o.Keys, o.Aborted; q.Committed {
 		q.To = min(q.To, l.Info().Stable)
 	}
 	return q
