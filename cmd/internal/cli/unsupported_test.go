@@ -2,6 +2,7 @@ package cli
 
 import (
 	"crypto/tls"
+	"encoding/binary"
 	"io"
 	"net"
 	"strings"
@@ -64,4 +65,11 @@ func TestOldTLSIsNoUnsupportedRequest(t *testing.T) {
 		!strings.Contains(got, "protocol version") {
 		t.Errorf("got %s", got)
 	}
+}
+
+func versionsResponse(request []byte) []byte {
+	r := kmsg.ApiVersionsResponse{Version: int16(request[7]), ApiKeys: []kmsg.ApiVersionsResponseApiKey{
+		{ApiKey: kmsg.Produce.Int16(), MaxVersion: 9}, {ApiKey: kmsg.Metadata.Int16(), MaxVersion: 9}}}
+	body := r.AppendTo(request[8:12:12])
+	return append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...)
 }

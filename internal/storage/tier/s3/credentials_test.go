@@ -84,7 +84,7 @@ func TestCredentialsOfEnvironmentAndProfile(t *testing.T) {
 		{"", "[default]\n" + good, "<nil>"},
 		{"AWS_PROFILE=work", "[default]\n[work]\n" + good, "<nil>"},
 		{"AWS_PROFILE=other", "[default]\n" + good, `no credentials from the profile: section "other"`},
-		{"AWS_PROFILE=work", "[work]\nregion=a\n", "AWS_PROFILE has neither"},
+		{"AWS_PROFILE=work", "[work]\nregion=a\n", `profile "work" has neither`},
 		{"AWS_PROFILE=work", "[work]\nrole_arn=a\n", `profile "work" has role_arn`},
 		{"", "[default]\nrole_arn=a\nsource_profile=work\n[work]\n" + good, "no credentials: set"},
 		{"", "[default]\nrole_arn=a\n" + good, "<nil>"},
