@@ -20,7 +20,7 @@ func TestFailedConnectionsAreDiagnosed(t *testing.T) {
 	address, _ := startNodeWithLogin(t)
 	var commands sync.WaitGroup
 	expect := func(line string, status int, text string) {
-		commands.Go(func() { expectCommand(t, line, status, text, "!Timed out", "!interrupted") })
+		commands.Go(func() { expectCommand(t, line, status, text, "!Timed out", "!60000", "!interrupted") })
 	}
 	for line, status := range map[string]int{"kafka-topics --list": 1, "kafka-console-consumer --topic a": 1,
 		"kafka-console-producer --topic a": 1, "kafka-consumer-perf-test --topic a --num-records 1": 1,

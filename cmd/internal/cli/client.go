@@ -330,8 +330,8 @@ func sendWith[R kmsg.Response](ctx context.Context, a *Admin, call string, reque
 			return none, Fail(classErrors+"UnsupportedVersionException", "The node does not support %s", call)
 		}
 		if !await.Sleep(ctx, Backoff(tries)) {
-			if cause := context.Cause(ctx); errors.Is(cause, ErrCannotConnect) {
-				return none, AsFailure(cause)
+			if f := ConnectFailure(ctx); f != nil {
+				return none, f
 			}
 			return none, Fail(classTimeout, "Timed out waiting for a node assignment. Call: %s", call)
 		}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -24,3 +25,11 @@ type ConnectionObserver interface {
 
 // ErrCannotConnect is the cause with which a [ConnectionObserver] cancels a command.
 var ErrCannotConnect = errors.New("cannot connect with this address and these client settings")
+
+// ConnectFailure returns [ErrCannotConnect] as a Failure if it has ended ctx, and otherwise nil.
+func ConnectFailure(ctx context.Context) *Failure {
+	if !errors.Is(context.Cause(ctx), ErrCannotConnect) {
+		return nil
+	}
+	return AsFailure(ErrCannotConnect)
+}

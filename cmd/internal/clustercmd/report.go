@@ -191,9 +191,9 @@ func (r *runner) reportFailure(ctx context.Context, err error) {
 	if !r.claimed {
 		status = statusRejected
 	}
-	if cause := context.Cause(ctx); errors.Is(cause, cli.ErrCannotConnect) {
-		err = cause
-	} else if cause != nil {
+	if f := cli.ConnectFailure(ctx); f != nil {
+		err = f
+	} else if ctx.Err() != nil {
 		status, err = statusInterrupted, errors.New("interrupted")
 	}
 	r.result.Error = err.Error()

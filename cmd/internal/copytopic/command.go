@@ -219,8 +219,8 @@ func (c *copier) copyTopic(ctx context.Context) (complete bool) {
 }
 
 func orInterrupted(ctx context.Context, err error) error {
-	if cause := context.Cause(ctx); errors.Is(cause, cli.ErrCannotConnect) {
-		return cause
+	if f := cli.ConnectFailure(ctx); f != nil {
+		return f
 	}
 	if ctx.Err() != nil {
 		return errors.New("interrupted")

@@ -40,7 +40,7 @@ func (o *options) untilStopped(run func() error) error {
 	if errors.Is(o.stdout.failed, syscall.EPIPE) {
 		o.stdout.failed, err = nil, nil
 	}
-	if ctx.Err() != nil && !errors.Is(context.Cause(ctx), cli.ErrCannotConnect) {
+	if ctx.Err() != nil && cli.ConnectFailure(ctx) == nil {
 		return nil
 	}
 	return err

@@ -95,6 +95,9 @@ func (s *sender) ensureMetadata(ctx context.Context) *cli.Failure {
 			}
 		}
 		if !s.backOff(ctx, tries) {
+			if f := cli.ConnectFailure(ctx); f != nil {
+				return f
+			}
 			return cli.Fail(classKafkaTimeout, "Topic %s not present in metadata after %d ms.", s.topic,
 				s.conf.Int("max.block.ms"))
 		}

@@ -104,13 +104,18 @@ func newSender(env *cli.Env, conf *clientconf.Producer, client *kgo.Client, topi
 // stopGrace is how long the records that were read before a signal may take to reach the broker.
 const stopGrace = 5 * time.Second
 
-// withGrace returns a context that ends stopGrace after ctx.
+// withGrace returns a context that ends stopGrace after ctx, or with it if no broker can be reached.
 func withGrace(ctx context.Context) (context.Context, func()) {
-	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	detach := context.AfterFunc(ctx, func() { time.AfterFunc(stopGrace, cancel) })
+	longer, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	detach := context.AfterFunc(ctx, func() {
+		if cli.ConnectFailure(ctx) != nil {
+			cancel(cli.ErrCannotConnect)
+		}
+		time.AfterFunc(stopGrace, func() { cancel(nil) })
+	})
 	return longer, func() {
 		detach()
-		cancel()
+		cancel(nil)
 	}
 }
 
