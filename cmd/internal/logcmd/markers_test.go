@@ -65,6 +65,8 @@ func expectMarkerWarnings(t *testing.T, source string) {
 	expectLog(t, find(pastDay+23*hourMs), 0, "day-0  offset 100 ", "100 is a transaction marker", "is at offset 23230")
 	expectLog(t, find(pastDay+23*hourMs)+" --nearest", 0, "day-0  offset 23230 ")
 	expectLog(t, find(pastDay+25*hourMs), 0, "the log ends at offset 24240")
+	expectLog(t, find(pastDay+23*hourMs)+" --json", 0,
+		`"marker":{"offset":100,"lagMs":82440000,"dataOffset":23230,"found":true}`)
 	for _, ms := range []int64{pastDay, pastDay + 100*3600 + 59_999} {
 		if _, stderr, _ := callLog(t, find(ms)); strings.Contains(stderr, "is a transaction marker") {
 			t.Errorf("a false alarm: %s", stderr)

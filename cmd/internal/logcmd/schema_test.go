@@ -69,7 +69,7 @@ var rarelySeen = []string{"unknownBecause", "error", "mark", "damage", "kept", "
 	"tiered", "decodedKey", "decodedValue", "record", "fields", "zooKeeperMode",
 	"remote", "remoteSegmentCount", "remoteSizeBytes", "store", "requests", "bytes", "listingRequests", "listingBytes",
 	"summary", "blocks", "blocksScanned", "blockPosition", "deleted", "advice", "cause", "problem", "fix", "configs",
-	"minor"}
+	"minor", "marker", "lagMs", "dataOffset", "found"}
 
 // TestLogSchema checks that the commands write exactly the documented fields.
 func TestLogSchema(t *testing.T) {
