@@ -49,6 +49,7 @@ type Result struct {
 	FetchedBytes int64
 	Passes       int
 	Expired      int      // restore points
+	Held         []int    // see [backup.Writer.Held]
 	Damage       []string // of earlier points
 	Warnings     []Warning
 }
@@ -99,7 +100,7 @@ func Run(ctx context.Context, o Options) (result Result, err error) {
 		err = errors.Join(fmt.Errorf("%w; %s", err, advice), failed)
 	}
 	result.FetchedBytes, result.Damage = r.fetched.Load(), append(r.mixedHistories(), r.writer.Damage()...)
-	result.Warnings = r.warnings
+	result.Warnings, result.Held = r.warnings, r.writer.Held()
 	return result, errors.Join(err, r.writer.Close())
 }
 

@@ -29,7 +29,7 @@ SCRAM credentials, so --metadata-dir reads them from the metadata log of any run
 
 A run that fails or is interrupted damages no restore point, and the next run continues with
 what it has copied. A topic that still cannot be backed up after --timeout, for example because
-a partition is offline, is omitted from the point. Such a point makes no earlier one expire.
+a partition is offline, is omitted from the point. The last complete point never expires.
 
 A restored directory needs Tidemark, or Kafka 4.3 or later, whatever the source's version.
 
@@ -162,9 +162,9 @@ func (o *options) createBackup(b backuprun.Options) error {
 	for _, w := range result.Warnings {
 		warn(w.Kind, w.What, false)
 	}
-	if b.Keep > 0 && len(point.Unavailable()) > 0 {
-		warn("expiry", "the last point with all topics and all later ones are kept, regardless of --keep; to give up on "+
-			"a topic, pass --exclude-topic", false)
+	if len(result.Held) > 0 && !point.IsComplete() {
+		warn("expiry", "restore points that are kept regardless of --keep, because later ones are incomplete: "+
+			pointRanges(result.Held), false)
 	}
 	listed := newListedPoint(point)
 	summary.Point, summary.TimeMs = listed.Point, listed.TimeMs

@@ -36,10 +36,11 @@ type ViewPartition struct {
 	Dir        string // of the copy
 	// InPoint means that the view's point uses the copy.
 	InPoint bool
-	// HasOthers means that the view omits other copies of the partition.
+	// HasOthers means that the view omits other copies of the partition, or earlier segments of this one.
 	HasOthers bool
 
 	log   Log                       // has no topic and partition unless InPoint
+	from  int64                     // the lowest base offset to show
 	files func() (viewFiles, error) // nil if the copy is shown as it is
 }
 
@@ -64,6 +65,7 @@ func (d Dir) View(point int) (*View, error) {
 	v.files.add(layout.LockFile, nil) // identifies a log directory
 	if point == 0 {
 		v.addOtherCopies(at)
+		v.hideHeldSegments(at)
 	} else {
 		v.files.add(checkpoint.CleanShutdownFile, nil) // without it, readers would doubt the log start offsets
 		err = v.files.write(checkpoint.LogStartOffsetFile, func(fsys vfs.FS, name string) error {
@@ -74,7 +76,7 @@ func (d Dir) View(point int) (*View, error) {
 		p := v.byName[name]
 		p.files = sync.OnceValues(func() (viewFiles, error) {
 			if point == 0 {
-				return p.log.copyFiles()
+				return p.log.copyFiles(p.from)
 			}
 			return p.log.pointFiles(v.Point.TimeMs)
 		})
@@ -126,6 +128,34 @@ func (v *View) addOtherCopies(at *locator) {
 		}
 		v.byName[name.String()] = &ViewPartition{Name: name, SourceName: c.name, Dir: c.dir,
 			log: Log{Name: c.name, Dir: c.dir, backup: at.Dir}}
+	}
+}
+
+// hideHeldSegments omits the segments of a held point if the following ones have expired. Those may have had the
+// markers of its transactions.
+func (v *View) hideHeldSegments(at *locator) {
+	numbers, _ := at.Points() // pointToView has checked the error
+	next, from := map[string]int64{}, map[string]int64{}
+	for i, n := range numbers {
+		afterGap, beforeGap := i > 0 && numbers[i-1] < n-1, i+1 < len(numbers) && numbers[i+1] > n+1
+		if !afterGap && !beforeGap {
+			continue
+		}
+		p, err := at.Read(n)
+		if err != nil {
+			continue
+		}
+		for _, l := range at.logs(p) {
+			if end, found := next[l.Dir]; found && afterGap && end < l.Files.Segments[0].Base {
+				from[l.Dir] = l.Files.Segments[0].Base
+			}
+			next[l.Dir] = l.Files.Next
+		}
+	}
+	for _, p := range v.byName {
+		if p.from = from[p.Dir]; p.from > 0 {
+			p.HasOthers = true
+		}
 	}
 }
 

@@ -18,9 +18,9 @@ import (
 // maxUnindexedBytes limits how much of a copy is indexed in memory before its first use.
 const maxUnindexedBytes = 256 << 20
 
-// copyFiles shows all segments of a copy. It returns nil if the copy is corrupt or lacks many indexes. Readers then get
-// its files as they are, and handle them as they would a broker's.
-func (l Log) copyFiles() (viewFiles, error) {
+// copyFiles shows the segments of a copy from a base offset on. It returns nil if the copy is corrupt or lacks many
+// indexes. Readers then get its files as they are, and handle them as they would a broker's.
+func (l Log) copyFiles(from int64) (viewFiles, error) {
 	fsys := l.backup.FS
 	names, err := l.backup.list(l.Dir)
 	if err != nil {
@@ -30,7 +30,7 @@ func (l Log) copyFiles() (viewFiles, error) {
 	var indexed, unindexed int64
 	for _, name := range names {
 		base, kind, _ := layout.ParseFile(name)
-		if kind != layout.Log {
+		if kind != layout.Log || base < from {
 			continue
 		}
 		s := viewSegment{base: base}
