@@ -24,8 +24,8 @@ lacks. List reads only the manifests, so use verify to check the records.
 A second table shows which points hold each topic that has been deleted or recreated, or the
 topics of --topic.
 
-With --json, it prints objects of type "point" and "topic", one of type "damage" for each
-manifest that cannot be read, and one of type "stale" if --max-age is exceeded.
+With --json, it prints objects of type "point", and one of type "damage" for each manifest that
+cannot be read. --topic adds the type "topic", and --max-age the type "stale".
 
 Exit status: 0 success, 1 a manifest is damaged or the backup is stale, 2 the command failed.`
 

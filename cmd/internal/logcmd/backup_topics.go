@@ -31,7 +31,8 @@ type listedTopic struct {
 
 // listBackupTopics prints the topics of --topic, or else those that were recreated or are missing from the last point.
 func (o *options) listBackupTopics(history backup.History, lastPoint int, zone *time.Location) error {
-	if _, err := o.wantedTopic(""); err != nil {
+	// Scripts take the last line of --json for the last point.
+	if _, err := o.wantedTopic(""); err != nil || o.json && len(o.topics) == 0 {
 		return err
 	}
 	var topics []listedTopic

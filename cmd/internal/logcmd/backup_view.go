@@ -100,7 +100,7 @@ func (o *options) resolveFiles(args []string) ([]target.Target, error) {
 }
 
 // explainBackups reports how the selected partitions of a backup differ from what the user may expect.
-func (o *options) explainBackups(found []target.Target) {
+func (o *options) explainBackups(args []string, found []target.Target) {
 	var absent, older []string
 	for _, t := range found {
 		p := o.backups.views.Partition(t.Dir)
@@ -128,6 +128,10 @@ func (o *options) explainBackups(found []target.Target) {
 			abridgeNames(slices.Compact(older)))
 	}
 	for _, v := range o.backups.views {
+		if missed := v.MissedByShell(args); len(missed) > 0 {
+			o.printOnce("warning: a shell cannot match the current files of %s in this backup; if you have used a "+
+				"pattern, put it in quotes", abridgeNames(missed))
+		}
 		for _, x := range v.Point.Omitted {
 			if x.Topic != "" && !x.Accepted && o.matchesTopic(x.Topic) {
 				o.omit(target.OmitPartitions(target.NotFound, x.Topic, nil, "restore point %d omits this topic", v.Point.Number))

@@ -103,7 +103,13 @@ func TestLogToolsReadARestorePoint(t *testing.T) {
 		expectOnBackup(t, catCommitted+"--bootstrap-server", serveBackup(t, d, 0), 0) != want {
 		t.Error("without a point, the records differ from those of the copy")
 	}
-	expectOnBackup(t, "log ls", d.Path+"/orders-*", 0, "orders-0")
+	for _, pattern := range []string{"/orders-*", "/orders-0/*.log", "/*/*.log", "/*"} {
+		expectOnBackup(t, "log ls", d.Path+pattern, 0, "orders-0")
+	}
+	expectOnBackup(t, "log summarize", d.Path, 0, "no segment needs")
+	if got := expectOnBackup(t, "log cache", d.Path, 0); strings.Contains(got, "missing") {
+		t.Error(got)
+	}
 	expectOnBackup(t, "log verify", d.Path, 0, "OK: 1 partition")
 	expectOnBackup(t, "log repair --apply", d.Path+"/copies/1/orders-0", 2, "holds a backup")
 	expectOnBackup(t, "log ls --point 4", d.Path, 2, "no restore point 4")
@@ -132,9 +138,28 @@ func TestLogToolsFindDeletedTopicsInABackup(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", flags, got, want[0])
 		}
 	}
+	expectOnBackup(t, "backup list --json --topic c", dir, 0, `"state":"recreated"`)
+	if got := expectOnBackup(t, "backup list --json", dir, 0); strings.Contains(got, `"type":"topic"`) {
+		t.Error(got)
+	}
 	expectOnBackup(t, "log cat --point 3", dir+"/a-0", 2, "no such file")
 	expectOnBackup(t, "log cat --format raw --topic "+formerC+" --bootstrap-server",
 		brokertest.StartReadOnly(t, dir).Addresses()[0], 0, "c\nc\n")
+}
+
+func TestShellPatternsInABackupWithBothLayouts(t *testing.T) {
+	dir := copyOfStoredBackup(t)
+	w := must.Value(backup.Dir{FS: vfs.OS(), Path: dir}.OpenWriter("cluster", time.Now))
+	for i := range int32(2) {
+		must.Succeed(t, w.Copy(kafka.TopicPartition{Topic: "c", Partition: i}).Restart(kafka.UUID{'c'}, 0))
+	}
+	must.Succeed(t, w.Add(&backup.Point{
+		Topics: []*backup.Topic{{Name: "c", ID: kafka.UUID{'c'}, Partitions: []*backup.Partition{{}, {}}}}}), w.Close())
+	t.Chdir(dir)
+	for pattern, want := range map[string]string{"c-*": "current files of c-1", "c-0/*.log": "current files of c-0"} {
+		paths := must.Value(filepath.Glob(pattern))
+		expectOnBackup(t, "log ls "+strings.Join(paths[1:], " "), paths[0], 0, want)
+	}
 }
 
 func TestBadIndexInABackupChangesNoResult(t *testing.T) {

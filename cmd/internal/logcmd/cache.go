@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/human"
 	"tidemark/internal/offline/indexstats"
 	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/logdir"
 )
 
 const cacheHelp = `Cache shows how much of the files is in the page cache, by file type or, with --files, for
@@ -110,7 +111,7 @@ func (o *options) measureCache(t target.Target, settings *target.Settings, visit
 	if err != nil {
 		return residencyTail{}, err
 	}
-	if t.IsMetadata() { // topic configs do not apply to it
+	if t.IsMetadata() || logdir.IsBackup(o.fs, filepath.Join(t.Dir, "..")) { // topic configs do not apply to these
 		return residencyTail{Kinds: r.Kinds}, nil
 	}
 	stats, err := indexstats.Measure(o.fs, t, indexstats.Config(o.fs, t, settings))

@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/human"
 	"tidemark/internal/human/printable"
+	"tidemark/internal/offline/backup"
 	"tidemark/internal/offline/repair"
 	"tidemark/internal/offline/target"
 	"tidemark/vfs"
@@ -32,11 +33,19 @@ const summarizeExample = `  tidemark log summarize /var/lib/kafka
   tidemark log summarize --apply --topic orders /var/lib/kafka`
 
 func summarizeCommand(o *options) *cobra.Command {
-	kind := indexKind{name: "timestamp summary", verb: "summarize", past: "summarized", build: repair.Summarize}
+	kind := indexKind{name: "timestamp summary", verb: "summarize", past: "summarized", build: summarizePartition}
 	return o.buildCommand(kind, &cobra.Command{
 		Use: "summarize DIR...", Short: "Build timestamp summaries for fast lookups (dry run without --apply)",
 		Long: summarizeHelp, Example: summarizeExample,
 	})
+}
+
+func summarizePartition(ctx context.Context, fsys vfs.FS, t target.Target, o repair.Options,
+) (repair.BuildResult, error) {
+	if backup.IsIndexedCopy(fsys, t.Dir) {
+		return repair.BuildResult{Type: "summarized", Topic: t.Topic, Partition: t.Partition, Applied: o.Apply}, nil
+	}
+	return repair.Summarize(ctx, fsys, t, o)
 }
 
 // indexKind is a file that a command builds for each segment.

@@ -105,7 +105,7 @@ func (o *options) resolve(args []string) ([]target.Target, error) {
 		}
 		return nil, err
 	}
-	o.explainBackups(all)
+	o.explainBackups(args, all)
 	for _, dir := range target.ZooKeeperModeDirs(o.fs, all) {
 		o.env.Advise("%s is from ZooKeeper mode: its topic configs are in ZooKeeper, and are not known here", dir)
 	}

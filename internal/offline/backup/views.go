@@ -3,7 +3,6 @@ package backup
 import (
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/logdir"
@@ -14,7 +13,8 @@ import (
 func Enclosing(fsys vfs.FS, paths []string) (roots []string) {
 	for _, path := range paths {
 		path = filepath.Clean(path)
-		if _, _, isFile := layout.ParseFile(filepath.Base(path)); isFile {
+		if _, _, isFile := layout.ParseFile(filepath.Base(path)); isFile ||
+			isPattern(path) && !logdir.IsBackupRoot(fsys, path) {
 			path = filepath.Dir(path)
 		}
 		if _, named := layout.PartitionDirAt(path); (named || isPattern(path)) && !logdir.IsBackupRoot(fsys, path) {
@@ -45,30 +45,6 @@ func (vs *Views) Mount(fsys vfs.FS, paths []string, point int) (vfs.FS, error) {
 	return fsys, nil
 }
 
-func isPattern(path string) bool { return strings.ContainsAny(filepath.Base(path), "*?[") }
-
-// Expand replaces patterns such as /backup/orders-*, which a shell cannot match with the directories of a view.
-func (vs Views) Expand(paths []string) (all []string) {
-	for _, path := range paths {
-		before := len(all)
-		dir, pattern := filepath.Split(filepath.Clean(path))
-		for _, v := range vs {
-			if !isPattern(path) || v.absolute(dir) != v.Root {
-				continue
-			}
-			for _, p := range v.Partitions {
-				if matches, _ := filepath.Match(pattern, p.Name.String()); matches {
-					all = append(all, dir+p.Name.String())
-				}
-			}
-		}
-		if len(all) == before {
-			all = append(all, path)
-		}
-	}
-	return all
-}
-
 // Partition returns the partition that one of the views shows in a directory, or nil.
 func (vs Views) Partition(dir string) *ViewPartition {
 	for _, v := range vs {
@@ -77,4 +53,23 @@ func (vs Views) Partition(dir string) *ViewPartition {
 		}
 	}
 	return nil
+}
+
+// CurrentCopy returns the directory of the copy that a path such as /backup/orders-0 stands for, or else dir.
+func CurrentCopy(fsys vfs.FS, dir string) string {
+	var vs Views
+	_, _ = vs.Mount(fsys, []string{dir}, 0) // the files of an unreadable backup are used as they are
+	if p := vs.Partition(dir); p != nil && vs[0].absolute(p.Dir) != vs[0].absolute(dir) {
+		return p.Dir
+	}
+	return dir
+}
+
+// IsIndexedCopy reports whether dir is a copy in a backup whose [View] has all indexes and timestamp summaries.
+func IsIndexedCopy(fsys vfs.FS, dir string) bool {
+	if !logdir.IsBackup(fsys, filepath.Join(dir, "..")) {
+		return false
+	}
+	files, _ := Log{Dir: dir, backup: Dir{FS: fsys}}.copyFiles(0)
+	return files != nil
 }

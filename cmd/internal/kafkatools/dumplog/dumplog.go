@@ -147,7 +147,7 @@ func (d *dumper) dump(name string) error {
 		if err := d.logSettings(); err != nil {
 			return err
 		}
-		return d.dumpLog(name)
+		return d.dumpLog(d.findInBackup(name))
 	case ".index":
 		return d.dumpIndex(name)
 	case ".timeindex":
