@@ -39,9 +39,18 @@ func (f *AbortFilter) Aborted(h *record.Header) bool {
 
 // fetchWithAborts is like fetch, but also lists the aborted transactions if the query asks for them. A broker lists
 // them only for read_committed, which ends at the last stable offset.
-func (s *stream) fetchWithAborts(q fetchQuery) (fetched, error) {
+//
+// For such a fetch, Kafka may open the transaction index of every later segment, also in object storage. So a scan
+// switches to it only at the first transaction. A range from Tidemark's indexes uses it from the start.
+func (s *stream) fetchWithAborts(q fetchQuery, indexed bool) (fetched, error) {
 	if s.query.Aborted == nil || q.committed {
 		return s.fetch(q)
+	}
+	if !indexed && q.offset < s.info.Stable && !s.transactional.Load() {
+		if f, err := s.fetch(q); err != nil || !hasTransaction(f.RecordBatches) {
+			return f, err
+		}
+		s.transactional.Store(true)
 	}
 	if q.committed = true; q.offset < s.info.Stable {
 		if f, err := s.fetch(q); err != nil || len(f.RecordBatches) > 0 || s.info.Stable == s.info.End {
@@ -52,6 +61,17 @@ func (s *stream) fetchWithAborts(q fetchQuery) (fetched, error) {
 	f, err := s.fetch(q)
 	f.AbortedTransactions = abortsIn(f.RecordBatches)
 	return f, err
+}
+
+// hasTransaction reads only the headers, so that a scan computes each checksum once.
+func hasTransaction(batches []byte) bool {
+	for {
+		h, _, rest, err := record.NextEntry(batches)
+		if err != nil || h.IsTransactional() {
+			return err == nil
+		}
+		batches = rest
+	}
 }
 
 // abortsIn returns the aborted transactions whose markers are among the batches.

@@ -46,6 +46,7 @@ type fakeBroker struct {
 	ranges                 []protocol.OffsetRange // if set, the broker serves FindRanges
 	onFetch                func(*kmsg.FetchResponse)
 	fetchedBytes           int
+	committedFetches       int
 	remoteWorks            bool    // the offsets below localStart can be fetched
 	cleanupPolicy          *string // nil if the user may not see it
 	appendTime             bool    // for the following batches
@@ -223,6 +224,7 @@ func (b *fakeBroker) findRanges(q *protocol.FindRangesRequest) kmsg.Response {
 }
 
 func (b *fakeBroker) fetch(q *kmsg.FetchRequest) kmsg.Response {
+	b.committedFetches += int(q.IsolationLevel)
 	t, total := kmsg.FetchResponseTopic{Topic: "t", TopicID: q.Topics[0].TopicID}, 0
 	for _, p := range q.Topics[0].Partitions {
 		f := fetched{Partition: p.Partition, ErrorCode: b.check(p.CurrentLeaderEpoch), HighWatermark: b.end,

@@ -21,6 +21,8 @@ type Partition struct {
 	current atomic.Pointer[snapshot]
 	failure atomic.Pointer[error] // if set, only resumable reads send requests
 
+	transactional atomic.Bool // a scan has seen a transaction
+
 	// These fields are guarded by readAhead.mu.
 	early     *stream // started before its Read
 	announced *query  // of the next Read

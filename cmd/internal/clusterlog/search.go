@@ -132,7 +132,7 @@ func (s *stream) fetchRanges(ranges []protocol.OffsetRange) (fetches []*rangeFet
 			}
 		}
 		left, fetches = left-f.maxBytes, append(fetches, f)
-		running.Go(func() { f.fetched, f.err = s.fetchWithAborts(f.fetchQuery) })
+		running.Go(func() { f.fetched, f.err = s.fetchWithAborts(f.fetchQuery, r.SizeBytes > 0) })
 	}
 	running.Wait()
 	for _, f := range fetches {
