@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
@@ -39,6 +40,24 @@ func TestFailedConnectionsAreDiagnosed(t *testing.T) {
 	defer web.Close()
 	expect(list+web.Listener.Addr().String(), 1, "an HTTP server responds")
 	commands.Wait()
+}
+
+func TestDiagnosisDoesNotRepeatARejectedLogin(t *testing.T) {
+	var logins atomic.Int32
+	address := scripted.Serve(t, scripted.Listen(t), func(request kmsg.Request) kmsg.Response {
+		if request.Key() != kmsg.SASLAuthenticate.Int16() {
+			return scripted.Usual(request)
+		}
+		logins.Add(1)
+		return &kmsg.SASLAuthenticateResponse{ErrorCode: kerr.SaslAuthenticationFailed.Code, ErrorMessage: new("denied")}
+	})
+	flags := " --bootstrap-server " + address + " --command-config " + certs.File(t, []byte(librdkafkaLogin))
+	for command, status := range map[string]int{"kafka-topics --list": 1, "log cat": 2} {
+		expectCommand(t, command+flags, status, "PLAIN failed: denied. Correct the username")
+		if n := logins.Swap(0); n != 1 {
+			t.Errorf("%s: %d logins", command, n)
+		}
+	}
 }
 
 // metadataOf advertises one broker.

@@ -1,10 +1,12 @@
 package connectcheck
 
 import (
+	"errors"
 	"net"
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -24,17 +26,25 @@ type observedCluster struct {
 	mu        sync.Mutex
 	reached   bool              // some address has worked
 	responded map[endpoint]bool // false if the address has only failed
+	rejection *rejectedLogin    // the latest one, or nil
 }
+
+type rejectedLogin struct {
+	broker kgo.BrokerMetadata
+	err    error
+}
+
+func dialedEndpoint(b kgo.BrokerMetadata) endpoint { return endpoint{b.Host, int(b.Port)} }
 
 // OnBrokerConnect implements kgo.HookBrokerConnect.
 func (c *observedCluster) OnBrokerConnect(b kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
 	if err != nil {
-		c.noteFailure(b)
+		c.noteFailure(b, err)
 	}
 }
 
 // OnBrokerDisconnect implements kgo.HookBrokerDisconnect.
-func (c *observedCluster) OnBrokerDisconnect(b kgo.BrokerMetadata, _ net.Conn) { c.noteFailure(b) }
+func (c *observedCluster) OnBrokerDisconnect(b kgo.BrokerMetadata, _ net.Conn) { c.noteFailure(b, nil) }
 
 // OnBrokerRead implements kgo.HookBrokerRead. Only a response after the authentication shows that an address works.
 func (c *observedCluster) OnBrokerRead(b kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
@@ -46,21 +56,36 @@ func (c *observedCluster) OnBrokerRead(b kgo.BrokerMetadata, key int16, _ int, _
 	if !c.reached { // one bootstrap server is enough
 		clear(c.responded)
 	}
-	c.reached, c.responded[endpoint{b.Host, int(b.Port)}] = true, true
+	c.reached, c.responded[dialedEndpoint(b)] = true, true
 }
 
-func (c *observedCluster) noteFailure(b kgo.BrokerMetadata) {
+func (c *observedCluster) noteFailure(b kgo.BrokerMetadata, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	address, isBootstrap := endpoint{b.Host, int(b.Port)}, b.NodeID < 0
+	address, isBootstrap := dialedEndpoint(b), b.NodeID < 0
 	if c.responded[address] || c.reached && isBootstrap {
 		return
 	}
 	c.responded[address] = false
+	if errors.Is(err, kerr.SaslAuthenticationFailed) {
+		c.rejection = &rejectedLogin{b, err}
+	}
 	select {
 	case c.failed <- struct{}{}:
 	default:
 	}
+}
+
+// currentRejection returns nil unless the address of the latest rejected login is still failing.
+func (c *observedCluster) currentRejection() *rejectedLogin {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.rejection != nil {
+		if responded, tried := c.responded[dialedEndpoint(c.rejection.broker)]; tried && !responded {
+			return c.rejection
+		}
+	}
+	return nil
 }
 
 func (c *observedCluster) wasReached() bool {

@@ -146,9 +146,13 @@ func (c *checker) explainRejection(conn *connection, err error) *problem {
 		return noMetadata.problem("the Metadata request failed (%v).", errors.Unwrap(err)).
 			advise("Check the broker's log, and any proxy in front of it.")
 	}
+	return c.explainLogin(conn.host, errors.Unwrap(err))
+}
+
+func (c *checker) explainLogin(host string, err error) *problem {
 	name := c.Security.SASL.Name()
 	reason := strings.NewReplacer("authenticate with "+name+": ", "", ": "+kerr.SaslAuthenticationFailed.Error(), "",
-		kerr.SaslAuthenticationFailed.Error()+": ", "").Replace(errors.Unwrap(err).Error())
+		kerr.SaslAuthenticationFailed.Error()+": ", "").Replace(err.Error())
 	p := wrongCredentials.problem("authentication with %s failed: %.300s.", name, reason)
 	if mskiam.Is(c.Security.SASL) {
 		return p.advise("Check that the IAM policy allows kafka-cluster:Connect, that the credentials have not expired, " +
@@ -157,7 +161,7 @@ func (c *checker) explainRejection(conn *connection, err error) *problem {
 	switch name {
 	case "GSSAPI":
 		return p.advise("Check the principal in sasl.jaas.config, and that the broker's keytab has a key for "+
-			"sasl.kerberos.service.name on the host %s.", conn.host)
+			"sasl.kerberos.service.name on the host %s.", host)
 	case "OAUTHBEARER":
 		return p.advise("Check the token's expiry and scope, and compare its aud and iss claims with the broker's " +
 			"sasl.oauthbearer.expected.audience and sasl.oauthbearer.expected.issuer. The broker's log has the reason.")

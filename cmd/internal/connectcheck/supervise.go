@@ -106,6 +106,14 @@ func (s *supervisor) newChecker(d cli.Destination) *checker {
 func (s *supervisor) diagnose(ctx context.Context, cluster *observedCluster) (permanent bool) {
 	c := s.newChecker(cluster.Destination)
 	defer c.close()
+	if r := cluster.currentRejection(); r != nil { // further logins could lock the account
+		p := c.explainLogin(r.broker.Host, r.err).at(dialedEndpoint(r.broker))
+		if r.broker.NodeID >= 0 {
+			p.nodes = []int32{r.broker.NodeID}
+		}
+		cluster.findings = findingsOf([]*problem{p})
+		return false
+	}
 	reached := cluster.wasReached()
 	if c.checkBootstrap(ctx); c.seed != nil && reached {
 		c.cluster, _ = c.readMetadata(ctx) // the topics only help to identify the brokers
