@@ -64,6 +64,22 @@ func TestKcatFileOnTheCommandLine(t *testing.T) {
 	}
 }
 
+func TestKafkaToolsPreferTheJAASFile(t *testing.T) {
+	address, _ := startNodeWithLogin(t)
+	const ignored = "ignoring sasl.username"
+	for _, c := range []struct{ entry, user, settings, want string }{
+		{"KafkaClient", "ann", "sasl.mechanism=PLAIN\nsasl.username=bob\nsasl.password=old", ignored},
+		{"KafkaClient", "ann", "sasl.mechanism=PLAIN\nsasl.username=ann", ignored},
+		{"KafkaClient", "bob", "sasl.mechanisms=PLAIN\nsasl.username=ann\nsasl.password=topsecret", "!" + ignored},
+		{"KafkaServer", "bob", "sasl.mechanism=PLAIN\nsasl.username=ann\nsasl.password=topsecret", "!" + ignored},
+	} {
+		t.Setenv("KAFKA_OPTS", "-Djava.security.auth.login.config="+certs.File(t, []byte(c.entry+
+			" { org.apache.kafka.common.security.plain.PlainLoginModule required username="+c.user+" password=topsecret; };")))
+		file := certs.File(t, []byte("security.protocol=SASL_PLAINTEXT\n"+c.settings))
+		expectCommand(t, "kafka-topics --list --bootstrap-server "+address+" --command-config "+file, 0, c.want)
+	}
+}
+
 func TestNoCredentialIsDroppedSilently(t *testing.T) {
 	address, _ := startNodeWithLogin(t)
 	keys := []string{"https.ca.location", "sasl.kerberos.keytab", "sasl.oauthbearer.assertion.file",

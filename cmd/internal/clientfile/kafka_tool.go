@@ -2,7 +2,12 @@ package clientfile
 
 import (
 	"maps"
+	"os"
 	"strings"
+
+	"tidemark/internal/java/jaas"
+	"tidemark/internal/java/textfile"
+	"tidemark/internal/security/login"
 )
 
 const consumerPackage = "org.apache.kafka.clients.consumer."
@@ -32,12 +37,26 @@ func ReadForKafkaTool(name string, overrides map[string]string) (*File, error) {
 				f.Settings[key] = value
 			}
 		}
+		if f.logsInWithJAASFile() {
+			f.ignore("the JAAS file in KAFKA_OPTS has a KafkaClient entry", loginKeys...)
+		}
 		err := f.translate()
 		if original.has("bootstrap.servers") && f.Brokers != "" {
 			f.Settings["bootstrap.servers"] = f.Brokers
 		}
 		return err
 	})
+}
+
+// logsInWithJAASFile reports whether Kafka's tool would get its credentials for the file's mechanism from KAFKA_OPTS.
+func (f *File) logsInWithJAASFile() bool {
+	javaHasMechanism := f.has(mechanismKey) || !f.has("sasl.mechanisms") || f.text("sasl.mechanisms") == "GSSAPI"
+	if f.has(jaasKey) || !javaHasMechanism {
+		return false
+	}
+	env := login.Environment{Properties: jaas.SystemProperties(os.Getenv("KAFKA_OPTS")), ReadText: textfile.Read}
+	_, err := login.ClientModules(env, nil)
+	return err == nil
 }
 
 func (f *File) hasLibrdkafkaSettings() bool {
