@@ -11,6 +11,7 @@ SIDE_BY_SIDE := $(or $(ONLY),Backup|Headline|Growth|LookUps|Remote|Scans|Search|
 
 # The linker drops the debug information of the binary and of tests, so the compiler need not generate it. A larger
 # initial heap, in MiB, saves most of the compiler's garbage collections; other Go versions may lack that flag.
+# tools/dist/compile.go has the same flags.
 COMPILER_HEAP := -d=gcstart=256
 GCFLAGS := -dwarf=false $(shell $(GO) tool compile $(COMPILER_HEAP) -V >/dev/null 2>&1 && echo $(COMPILER_HEAP))
 

@@ -156,9 +156,10 @@ func releasedVersion(t *testing.T) string {
 }
 
 // quickFlags returns GOFLAGS for a module that no other build shares packages with. Without inlining and debug data,
-// compiling it takes less than half the time. Its dependencies keep the usual flags, so they come from the cache.
+// compiling it takes less than half the time. Its dependencies keep make's flags, so they come from the cache.
 func quickFlags(module string) string {
-	return "GOFLAGS=-trimpath -modcacherw -ldflags=-w '-gcflags=" + module + "/...=-l -dwarf=false'"
+	return "GOFLAGS=" + os.Getenv("GOFLAGS") + " -trimpath -modcacherw -ldflags=-w '-gcflags=" + module +
+		"/...=-l -dwarf=false'"
 }
 
 // copyCheckout clones the checkout with its uncommitted changes. The copied files get new times and private modes.

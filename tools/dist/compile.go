@@ -37,6 +37,16 @@ func (r *release) runGo(p platform, args ...string) (string, error) {
 	return strings.TrimSpace(string(out)), err
 }
 
+// compilerFlags returns the Makefile's GCFLAGS, so that a release reuses the packages that other targets have compiled.
+// They are not taken from the environment, because the binary may depend only on the version of Go.
+func (r *release) compilerFlags(p platform) string {
+	const flags, heap = "-gcflags=all=-dwarf=false", "-d=gcstart=256"
+	if _, err := r.runGo(p, "tool", "compile", heap, "-V"); err != nil {
+		return flags
+	}
+	return flags + " " + heap
+}
+
 // compile builds the binary for a platform, unless the release already has it.
 func (r *release) compile(p platform) (b binary, err error) {
 	if i := slices.IndexFunc(r.binaries, func(b binary) bool { return b.platform == p }); i >= 0 {
@@ -45,7 +55,7 @@ func (r *release) compile(p platform) (b binary, err error) {
 	fmt.Printf("compiling tidemark %s for %s\n", r.version, p)
 	b = binary{platform: p, path: filepath.Join(r.scratch, p.String(), "tidemark")}
 	ldflags := fmt.Sprintf("-ldflags=-s -w -X main.stampedVersion=v%s -X main.stampedCommit=%s", r.version, r.commit)
-	if _, err := r.runGo(p, "build", "-o", b.path, ldflags, mainPackage); err != nil {
+	if _, err := r.runGo(p, "build", "-o", b.path, r.compilerFlags(p), ldflags, mainPackage); err != nil {
 		return b, err
 	}
 	b.data, err = os.ReadFile(b.path)
