@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -24,7 +25,7 @@ const (
 var errNoOffsetsTopic = errors.New("the target cluster has not created " + kafka.OffsetsTopic +
 	"; it may have fewer brokers than offsets.topic.replication.factor")
 
-// groupStore keeps checkpoints as the committed offsets of a group in the target cluster. They outlive the machine or
+// groupStore keeps checkpoints as the offset metadata of a group in the target cluster. They outlive the machine or
 // container of the command, and are deleted with the target topic.
 type groupStore struct {
 	target *topic
@@ -70,9 +71,13 @@ func (s *groupStore) load(ctx context.Context) (map[int32]checkpoint, error) {
 }
 
 func (s *groupStore) save(ctx context.Context, partition int32, c checkpoint) error {
+	offset := c.TargetOffset
+	if strings.HasPrefix(s.group, ImportGroupPrefix) { // the group remains, so monitors would report a growing lag
+		offset = -1
+	}
 	metadata, err := json.Marshal(c)
 	if err == nil {
-		err = s.commit(ctx, kadm.Offset{Partition: partition, At: c.TargetOffset, Metadata: string(metadata)})
+		err = s.commit(ctx, kadm.Offset{Partition: partition, At: offset, Metadata: string(metadata)})
 	}
 	return err
 }
