@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -74,6 +75,80 @@ func TestLiveRestoreScenarios(t *testing.T) {
 	f.DeleteUnderGroup()
 	f.RestoreStrictTopic()
 	f.RestoreFromOtherCluster()
+}
+
+func TestLiveRestoreOfAShareGroup(t *testing.T) {
+	t.Parallel()
+	f := newLiveRestore(t, "share.coordinator.state.topic.num.partitions=1", "group.share.min.heartbeat.interval.ms=50",
+		"group.share.heartbeat.interval.ms=50")
+	f.RestoreShareGroup()
+	f.broker.Inject(kmsg.AlterShareGroupOffsets, tidemarktest.Fault{
+		Hook: func(context.Context, *tidemarktest.Request) kmsg.Response {
+			return &kmsg.AlterShareGroupOffsetsResponse{ErrorCode: kerr.UnsupportedVersion.Code}
+		}})
+	f.Restore(1, "--topic jobs --as again --group workers --apply", "the cluster has no share groups")
+}
+
+func TestLiveRestoreOfARestoredTopic(t *testing.T) {
+	t.Parallel()
+	f := newLiveRestore(t)
+	want := f.backUpOrders()
+	for _, point := range []string{"1", "1", "3"} {
+		f.Delete("orders")
+		f.Restore(0, "--topic orders --apply --point "+point, "3 changes made")
+		f.ExpectRecords(f.Read("orders"), want)
+		f.ExpectOffsets("billing", "orders", 3, 1)
+		f.BackUp()
+	}
+	for _, group := range must.Value(f.Admin.ListGroups(t.Context())).Groups() {
+		for _, o := range must.Value(f.Admin.FetchOffsets(t.Context(), group)).Sorted() {
+			if group != "billing" && o.At >= 0 {
+				t.Errorf("group %s has offset %d, so its lag would grow", group, o.At)
+			}
+		}
+	}
+}
+
+func TestLiveRestoreOfAPointWithOmissions(t *testing.T) {
+	t.Parallel()
+	f := newLiveRestore(t)
+	want := f.backUpOrders()
+	f.Delete("orders")
+	addPointWithout := func(topic string) {
+		d := backup.Dir{FS: vfs.OS(), Path: f.Dir}
+		p := must.Value(d.Read(1))
+		p.Topics = slices.DeleteFunc(p.Topics, func(t *backup.Topic) bool { return t.Name == topic })
+		p.Omitted = []backup.Omission{{Kind: "topic", What: topic, Topic: topic}}
+		w := must.Value(d.OpenWriter(p.ClusterID, time.Now))
+		must.Succeed(t, w.Add(p), w.Close())
+	}
+	addPointWithout("orders")
+	f.Restore(2, "--topic orders --point 2 --apply", "omits topic orders", "pass --point 1 (")
+	f.Restore(1, "--offsets-only --group billing --apply", "does not have the topic")
+	f.Restore(1, "--topic orders --as early --apply", "its later records are missing")
+	addPointWithout("__share_group_state")
+	f.Restore(1, "--topic orders --as shared --apply", "left: restore point 3 omits the offsets of share groups")
+	addPointWithout("__consumer_offsets")
+	f.Restore(2, "--offsets-only --group billing --apply", "pass an earlier --point\n")
+	f.Restore(2, "--topic orders --apply", "omits the committed offsets", "--without-groups")
+	f.Restore(0, "--topic orders --without-groups --apply")
+	f.ExpectRecords(f.Read("orders"), want)
+}
+
+func TestLiveRestoreRefusesAnActiveGroupOfTheConsumerProtocol(t *testing.T) {
+	t.Parallel()
+	f := newLiveRestore(t)
+	f.backUpOrders()
+	heartbeat := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+	heartbeat.Group, heartbeat.MemberID, heartbeat.RebalanceTimeoutMillis = "billing", "member", 60000
+	heartbeat.SubscribedTopicNames, heartbeat.Topics = []string{"orders"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	must.Succeed(t, kerr.ErrorForCode(must.Value(heartbeat.RequestWith(t.Context(), f.Client())).ErrorCode))
+	f.Delete("orders")
+	f.Restore(2, "--topic orders --apply", `"billing" is active`)
+	heartbeat.MemberEpoch = -1
+	must.Succeed(t, kerr.ErrorForCode(must.Value(heartbeat.RequestWith(t.Context(), f.Client())).ErrorCode))
+	f.Restore(0, "--topic orders --apply")
+	f.ExpectOffsets("billing", "orders", 3, 1)
 }
 
 // A canceled restore sends no further request, so it leaves the cluster as SIGKILL would.

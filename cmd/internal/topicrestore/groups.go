@@ -4,16 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"tidemark/cmd/internal/copytopic"
-	"tidemark/internal/coordinators/group/stored"
-	"tidemark/internal/kafka"
-	"tidemark/internal/offline/rescue"
+	"tidemark/cmd/internal/cli"
 	"tidemark/record"
 )
 
@@ -30,52 +25,9 @@ type GroupOffset struct {
 
 type group struct {
 	name    string
+	share   bool
 	index   int // among the sorted groups of the topic in the restore point
 	offsets []GroupOffset
-}
-
-// readGroups returns the groups that have offsets for Topic, or those in Groups if there is no Topic.
-func (r *run) readGroups() (groups []*group, _ error) {
-	if slices.Contains(r.point.Unavailable(), kafka.OffsetsTopic) {
-		return nil, fmt.Errorf("restore point %d omits the committed offsets, because they were unavailable: pass an "+
-			"earlier --point, or --without-groups to restore only the records", r.point.Number)
-	}
-	logs, err := r.logsOf(kafka.OffsetsTopic)
-	if err != nil {
-		return nil, err
-	}
-	wanted := func(key stored.Key) bool {
-		return key.Topic == r.Topic && !copytopic.IsCheckpointGroup(key.Group) ||
-			r.Topic == "" && slices.Contains(r.Groups, key.Group)
-	}
-	offsets := map[string][]GroupOffset{}
-	for _, l := range logs {
-		commits, err := rescue.CommittedOffsets(r.ctx, l, wanted)
-		if err != nil {
-			return nil, r.unreadable(l, err)
-		}
-		for key, c := range commits {
-			o := GroupOffset{Topic: key.Topic, Partition: key.Partition, Saved: c.Offset, metadata: c.Metadata}
-			t := findTopic(r.point, key.Topic)
-			if t != nil && c.TopicID != kafka.ZeroUUID && c.TopicID != t.ID { // of a deleted topic with the same name
-				o.Saved, o.metadata = -1, ""
-			}
-			offsets[key.Group] = append(offsets[key.Group], o)
-		}
-	}
-	for _, name := range r.Groups {
-		if offsets[name] == nil {
-			return nil, fmt.Errorf("restore point %d has no offsets of group %q for %s: check the name, or choose another "+
-				"point with --point or --time", r.point.Number, name, cmp.Or(r.Topic, "any topic"))
-		}
-	}
-	for i, name := range slices.Sorted(maps.Keys(offsets)) {
-		slices.SortFunc(offsets[name], func(a, b GroupOffset) int {
-			return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-		})
-		groups = append(groups, &group{name, i, offsets[name]})
-	}
-	return groups, nil
 }
 
 const activeGroup = "group %q is active: stop its consumers, and run the same command again"
@@ -125,11 +77,20 @@ func (r *run) commit(g *group) (bool, error) {
 			Metadata: o.metadata})
 	}
 	a := Action{What: fmt.Sprintf("set the offsets of group %q", g.name), Group: g.name, Offsets: g.offsets}
-	err := r.do(a, func() error {
-		return r.retry(func() error { return r.admin.CommitAllOffsets(r.ctx, g.name, offsets) })
-	})
+	send := func() error {
+		if !g.share {
+			return r.admin.CommitAllOffsets(r.ctx, g.name, offsets)
+		}
+		altered, err := r.admin.AlterShareGroupOffsets(r.ctx, g.name, offsets)
+		return cmp.Or(err, altered.Error())
+	}
+	err := r.do(a, func() error { return r.retry(send) })
+	if g.share && (cli.IsUnsupported(err) || errors.Is(err, kerr.UnsupportedVersion)) {
+		r.warn(incomplete("share-group", "group %q is not restored, because the cluster has no share groups", g.name))
+		return false, nil
+	}
 	if errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration) ||
-		errors.Is(err, kerr.RebalanceInProgress) {
+		errors.Is(err, kerr.RebalanceInProgress) || errors.Is(err, kerr.NonEmptyGroup) {
 		r.warn(incomplete("active-group", "offsets are not restored, because "+activeGroup, g.name))
 		return false, nil
 	}

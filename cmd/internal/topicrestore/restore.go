@@ -72,8 +72,8 @@ func (r *topicRestore) planCopy() (err error) {
 	return err
 }
 
-const adviceForOtherRecords = "pass --as to restore to another name, or stop the producers and delete the topic. " +
-	"Unless it is compacted, --append writes after those records"
+const adviceForOtherRecords = "pass --as to restore to another name, or --append to write after those records unless " +
+	"the topic is compacted. If you do not need them, stop the producers and delete the topic"
 
 func (r *topicRestore) restoreTopic() error {
 	r.Report(Source{Type: "source", Point: r.point.Number, TimeMs: r.point.TimeMs, Topic: r.Topic,

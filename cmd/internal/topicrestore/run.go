@@ -104,6 +104,9 @@ func Run(ctx context.Context, o Options) (*rescue.Summary, error) {
 	if errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed) {
 		err = fmt.Errorf("%w\nthe restore needs %s", err, needs)
 	}
+	if cause := context.Cause(ctx); err != nil && errors.Is(cause, cli.ErrCannotConnect) {
+		err = cause
+	}
 	return &r.summary, err
 }
 

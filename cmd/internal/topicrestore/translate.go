@@ -39,7 +39,8 @@ func (r *topicRestore) selectGroups() error {
 			human.List(others)))
 	}
 	if err := r.checkInactive(r.groups); err != nil {
-		return fmt.Errorf("%w\nnothing was changed; --group and --without-groups restore the topic with fewer groups", err)
+		return fmt.Errorf("%w\nnothing was changed; --group and --without-groups restore the topic with fewer groups, "+
+			"but a consumer that keeps running may skip restored records", err)
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package restoretest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -40,7 +41,7 @@ func (f *Fixture) DeleteUnderGroup() {
 	const flags = "--topic orders --group billing"
 	f.Restore(1, flags, `"billing" is active`, "would: create topic orders with 3 partitions", "would: copy 14 records",
 		"orders-0: 2 (in the backup: 7)", "offsets of the records change")
-	if f.Restore(2, flags+" --apply", `"billing" is active`); f.Exists("orders") {
+	if f.Restore(2, flags+" --apply", `"billing" is active`, "may skip restored records"); f.Exists("orders") {
 		f.T.Fatal("the topic was created while its group was active")
 	}
 	running.Close()
@@ -114,6 +115,28 @@ func (f *Fixture) RestoreStrictTopic() {
 	f.ExpectRecords(f.Read("strict"), want)
 	f.ExpectConfigs("strict", append(StrictConfigs, "retention.ms=604800000")...)
 	f.ExpectOffsets("audit", "strict", 1, 1)
+}
+
+// RestoreShareGroup restores a share group, which would otherwise start at the end of the topic.
+func (f *Fixture) RestoreShareGroup() {
+	ctx, cancel := context.WithTimeout(f.T.Context(), proc.Timeout)
+	defer cancel()
+	f.Create("jobs", 1)
+	jobs := []*kgo.Record{kgo.StringRecord("deleted"), kgo.StringRecord("done"), kgo.StringRecord("waiting")}
+	f.Produce("jobs", jobs...)
+	must.Value(f.Admin.DeleteRecords(ctx, kadm.OffsetsList{{Topic: "jobs", At: 1}}.Offsets()))
+	eventually.NoError(f.T, func() error {
+		altered, err := f.Admin.AlterShareGroupOffsets(ctx, "workers", kadm.OffsetsList{{Topic: "jobs", At: 2}}.Offsets())
+		return cmp.Or(err, altered.Error())
+	})
+	f.BackUp()
+	f.Restore(0, "--offsets-only --group workers --apply", "jobs-0: 2 (in the backup: 2)")
+	f.Delete("jobs")
+	f.Restore(0, "--topic jobs --apply", "jobs-0: 1 (in the backup: 2)")
+	member := f.Client(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
+	f.ExpectRecords(member.PollFetches(ctx).Records(), jobs[2:])
+	f.Restore(2, "--topic jobs --as again --group workers --apply", `"workers" is active`)
+	member.Close()
 }
 
 // RestoreFromOtherCluster restores a topic with more replicas than there are brokers, and configs that do not apply.

@@ -23,7 +23,8 @@ import (
 )
 
 var singleReplicas = map[string]string{"offsets.topic.replication.factor": "1",
-	"transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1"}
+	"transaction.state.log.replication.factor": "1", "transaction.state.log.min.isr": "1",
+	"share.coordinator.state.topic.replication.factor": "1", "share.coordinator.state.topic.min.isr": "1"}
 
 // securedWordCount runs the application as a SCRAM user with ACLs, over TLS.
 type securedWordCount struct {

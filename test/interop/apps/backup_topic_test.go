@@ -20,5 +20,6 @@ func TestRestoreTopicIntoKafka(t *testing.T) {
 	})
 	f.DeleteUnderGroup()
 	f.RestoreStrictTopic()
+	f.RestoreShareGroup()
 	f.RestoreFromOtherCluster()
 }
