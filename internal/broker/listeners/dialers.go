@@ -68,6 +68,7 @@ func (s *Set) dialer(listener, mechanismKey string) (d *peer.Dialer, err error) 
 func (s *Set) dialerWithoutLogin(l config.Listener) (d *peer.Dialer, err error) {
 	d = &peer.Dialer{ClientID: fmt.Sprintf("tidemark-%d", s.config().NodeID), Clock: time.Now, Network: s.opts.Network}
 	if l.UsesTLS() {
+		s.tls.useBetweenNodes(l.Name)
 		stores := &clientStores{opts: &s.opts, listener: l.Name}
 		d.TLS, err = stores.forHost, stores.load()
 	}

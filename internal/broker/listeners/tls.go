@@ -32,8 +32,16 @@ const (
 
 // tlsListeners holds the listeners that use TLS.
 type tlsListeners struct {
-	mu  locks.Mutex // guards all and serializes renewals; handshakes do not take it
+	mu  locks.Mutex // guards the fields and serializes renewals; handshakes do not take it
 	all []*tlsListener
+	// betweenNodes names the listeners through which this node connects to others. A single node has none.
+	betweenNodes []string
+}
+
+func (t *tlsListeners) useBetweenNodes(listener string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.betweenNodes = append(t.betweenNodes, listener)
 }
 
 // tlsListener holds the certificates with which a listener accepts new connections.
@@ -148,8 +156,18 @@ func (s *Set) renewStores(now time.Time) {
 		case next != current:
 			s.useStores(l, next)
 			l.log.Info("reloaded the keystore and truststore", "expires", next.FirstToExpire().NotAfter)
+			if slices.Contains(s.tls.betweenNodes, l.Name) {
+				l.warnOfDistrust(current, next)
+			}
 		}
 		l.warnOfExpiry(now)
+	}
+}
+
+// warnOfDistrust does not reject the stores, because the files of all nodes may have been replaced at once.
+func (l *tlsListener) warnOfDistrust(previous, next *keystore.Server) {
+	if err := checkMutualTrust(previous, next); err != nil {
+		l.log.Warn("new connections between nodes may fail until all have the changed TLS settings", "error", err)
 	}
 }
 
@@ -171,7 +189,7 @@ func (l *tlsListener) warnOfExpiry(now time.Time) {
 // that a bad file does not block other changes.
 func (s *Set) checkStores(next *config.Node, keys []string) error {
 	s.tls.mu.Lock()
-	all := s.tls.all
+	all, betweenNodes := s.tls.all, s.tls.betweenNodes
 	s.tls.mu.Unlock()
 	for _, l := range all {
 		settings, prefix := s.tlsSettings(next, l.Listener), next.OfListener(l.Name).OwnKey("ssl.")
@@ -179,7 +197,11 @@ func (s *Set) checkStores(next *config.Node, keys []string) error {
 		if !named && settings.Equal(s.tlsSettings(s.opts.Config(), l.Listener)) {
 			continue
 		}
-		_, err := l.current.Load().Renew(settings)
+		current := l.current.Load()
+		renewed, err := current.Renew(settings)
+		if err == nil && l.Name == s.config().InterBrokerListenerName && slices.Contains(betweenNodes, l.Name) {
+			err = checkMutualTrust(current, renewed)
+		}
 		if rejected, ok := errors.AsType[*keystore.Error](err); ok {
 			err = fmt.Errorf("%s: %w", rejected.Class, err)
 		}

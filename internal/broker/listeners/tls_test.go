@@ -1,15 +1,21 @@
 package listeners
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
+	"maps"
 	"net"
 	"os"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"tidemark/internal/config"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/secretfile"
 	"tidemark/test/harness/certs"
@@ -123,4 +129,52 @@ func TestAdminPortRenewsItsOwnKeyStore(t *testing.T) {
 		t.Error("the metric does not show the renewal")
 	}
 	n.logged("advertised host", 0)
+}
+
+func TestBrokersMustTrustEachOtherAfterAChange(t *testing.T) {
+	t.Parallel()
+	const keys, trust = "ssl.keystore.location", "ssl.truststore.location"
+	ca, other := certs.NewCA(t), certs.NewCA(t)
+	valid, untrusted := ca.Issue(t, "broker"), other.Issue(t, "broker").KeyStore(t, certs.PEM)
+	expired := ca.Issue(t, "broker", func(r *certs.Request) { r.NotAfter = time.Now().Add(-time.Hour) })
+	serverOnly := ca.Issue(t, "broker", func(r *certs.Request) {
+		r.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+	}).KeyStore(t, certs.PEM)
+	for name, c := range map[string]struct {
+		own             *certs.Certificate
+		interBroker     string // "" on a single node
+		clientAuth, key string
+		data            []byte
+		want            string
+	}{
+		"renewal":           {valid, "SSL", "required", keys, ca.Issue(t, "broker").KeyStore(t, certs.PEM), ""},
+		"added CA":          {valid, "SSL", "required", trust, slices.Concat(ca.PEM(), other.PEM()), ""},
+		"untrusted issuer":  {valid, "SSL", "none", keys, untrusted, "could not connect to this node"},
+		"removed CA":        {valid, "SSL", "none", trust, other.PEM(), "this node could not connect"},
+		"server only, mTLS": {valid, "SSL", "required", keys, serverOnly, "this node could not connect"},
+		"server only":       {valid, "SSL", "none", keys, serverOnly, ""},
+		"already failing":   {expired, "SSL", "none", keys, untrusted, ""},
+		"a client listener": {valid, "PLAINTEXT", "none", keys, untrusted, ""},
+		"a node on its own": {valid, "", "none", keys, untrusted, ""},
+	} {
+		props := ca.Settings(t, certs.PEM, c.own)
+		props["listeners"], props[clientAuthKey] = "SSL://127.0.0.1:0,PLAINTEXT://127.0.0.1:0", c.clientAuth
+		props["inter.broker.listener.name"] = cmp.Or(c.interBroker, "SSL")
+		n := open(t, props)
+		if c.interBroker != "" {
+			must.Value(n.BrokerDialer())
+		}
+		changed := maps.Clone(props)
+		changed["listener.name.ssl."+c.key] = certs.File(t, c.data)
+		err := n.CheckChange(must.Value(config.NewNode(changed)), nil)
+		if (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%s: got %v, want %q", name, err, c.want)
+		}
+		replaceFile(t, props[c.key], c.data)
+		n.renewStores(time.Now())
+		n.logged("reloaded the keystore", 1)
+		if warned := strings.Contains(n.log.String(), "between nodes may fail"); warned != (c.want != "") {
+			t.Errorf("%s: the reload logs:\n%s", name, &n.log)
+		}
+	}
 }

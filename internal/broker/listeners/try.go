@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"sync"
@@ -28,6 +29,16 @@ func (l *Listener) TryHandshake(ctx context.Context, d *peer.Dialer, host string
 	if l.certificates == nil || d.TLS == nil {
 		return principal, nil
 	}
+	stores := l.Stores()
+	certificate, err := handshakeInMemory(ctx, d.TLS(host), stores)
+	if err == nil && certificate != nil && l.SASL == nil {
+		principal.Name, err = stores.User(certificate)
+	}
+	return principal, err
+}
+
+// handshakeInMemory connects a client with config to a listener with stores, and returns the client's certificate.
+func handshakeInMemory(ctx context.Context, config *tls.Config, stores *keystore.Server) (*x509.Certificate, error) {
 	// Two pipes with a buffer between them, because one side may send an alert while the other is still writing.
 	client, fromClient := net.Pipe()
 	server, fromServer := net.Pipe()
@@ -40,20 +51,39 @@ func (l *Listener) TryHandshake(ctx context.Context, d *peer.Dialer, host string
 	running.Go(func() { relay(fromClient, fromServer) })
 	var clientErr error
 	running.Go(func() {
-		clientErr = tls.Client(client, d.TLS(host)).HandshakeContext(ctx)
+		clientErr = tls.Client(client, config).HandshakeContext(ctx)
 		_, _ = io.Copy(io.Discard, client)
 	})
-	stores := l.Stores()
 	_, certificate, err := stores.Handshake(ctx, server)
 	_ = server.Close()
 	running.Wait()
 	if rejected, ok := errors.AsType[*tls.CertificateVerificationError](clientErr); ok {
-		return principal, rejected.Err
+		return nil, rejected.Err
 	}
-	if err == nil && certificate != nil && l.SASL == nil {
-		principal.Name, err = stores.User(certificate)
+	return certificate, cmp.Or(err, clientErr)
+}
+
+// checkMutualTrust returns an error if a node with the next stores could not work with nodes that have the current
+// ones. If the current ones reject themselves, they have expired or differ from those of the other nodes, and so they
+// prove nothing.
+//
+// Kafka's equivalent is SslFactory.SslEngineValidator.
+func checkMutualTrust(current, next *keystore.Server) error {
+	connect := func(from, to *keystore.Server) error {
+		_, err := handshakeInMemory(context.Background(), from.AsClient(), to)
+		return err
 	}
-	return principal, cmp.Or(err, clientErr)
+	if conclusive := next != current && connect(current, current) == nil; !conclusive {
+		return nil
+	}
+	const advice = "To change the CA, add it to every node's truststore, replace the keystores, and then remove the old CA"
+	if err := connect(current, next); err != nil {
+		return fmt.Errorf("nodes with the previous TLS settings could not connect to this node: %w. %s", err, advice)
+	}
+	if err := connect(next, current); err != nil {
+		return fmt.Errorf("this node could not connect to nodes with the previous TLS settings: %w. %s", err, advice)
+	}
+	return nil
 }
 
 // Stores returns the current TLS configuration, or nil without TLS.

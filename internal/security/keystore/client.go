@@ -63,3 +63,6 @@ func (c *Client) ForHost(host string) *tls.Config {
 	}
 	return config
 }
+
+// AsClient returns the TLS config of a client that has the listener's stores and does not verify host names.
+func (s *Server) AsClient() *tls.Config { return (&Client{tlsMaterial: s.tlsMaterial}).ForHost("") }
