@@ -53,6 +53,9 @@ func (a *API) createPartitions(c *call, request *kmsg.CreatePartitionsRequest) k
 
 func morePartitions(t kmsg.CreatePartitionsRequestTopic) controller.NewPartitions {
 	m := controller.NewPartitions{Topic: t.Topic, Count: t.Count}
+	if t.Assignment != nil { // only null leaves the placement to the controller
+		m.Assignments = [][]int32{}
+	}
 	for _, assigned := range t.Assignment {
 		m.Assignments = append(m.Assignments, assigned.Replicas)
 	}

@@ -139,3 +139,16 @@ func TestListReassignments(t *testing.T) {
 		}
 	}
 }
+
+func TestEmptyAssignmentDiffersFromNull(t *testing.T) {
+	for _, assignment := range [][]kmsg.CreatePartitionsRequestTopicAssignment{nil, {}} {
+		sent := kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Assignment: assignment}}}
+		var received kmsg.CreatePartitionsRequest
+		if err := received.ReadFrom(sent.AppendTo(nil)); err != nil {
+			t.Fatal(err)
+		}
+		if got := morePartitions(received.Topics[0]).Assignments; (got == nil) != (assignment == nil) {
+			t.Errorf("%#v becomes %#v", assignment, got)
+		}
+	}
+}

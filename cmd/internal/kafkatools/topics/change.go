@@ -205,7 +205,7 @@ func (c *topicsCommand) addedAssignment(ctx context.Context, name string, want k
 	if err != nil {
 		return nil, err
 	}
-	var added []kmsg.CreatePartitionsRequestTopicAssignment
+	added := []kmsg.CreatePartitionsRequestTopicAssignment{} // with null, the controller would place the partitions
 	for _, a := range want.ReplicaAssignment[min(len(topics[0].partitions), len(want.ReplicaAssignment)):] {
 		one := kmsg.NewCreatePartitionsRequestTopicAssignment()
 		one.Replicas = a.Replicas
