@@ -88,6 +88,15 @@ func TestDidYouMean(t *testing.T) {
 			t.Errorf("%s:\n%s", line, out)
 		}
 	}
+	for line, want := range map[string]string{
+		"kafka-configs --alter --broker-logger 1 --add-config kafka.authorizer.logger=DEBUG": "loggers root, tidemark.api",
+		"kafka-topics --alter --topic orders --partitions 9 --replica-assignment 1":          "only 0 assignment(s)",
+	} {
+		out, status := callJoined(t, strings.Fields(line+" --bootstrap-server "+b.Addr())...)
+		if status != 1 || !strings.Contains(out, want) {
+			t.Errorf("%s: status %d\n%s", line, status, out)
+		}
+	}
 	for topic, want := range map[string]string{"ordres": "did you mean topic orders", "orders": "without a slash"} {
 		plan := t.TempDir() + "/plan.json"
 		mustWrite(t, plan, []byte(`{"partitions":[{"topic":"`+topic+`","partition":0,"replicas":[1],"log_dirs":["d/"]}]}`))

@@ -160,10 +160,11 @@ func (c *configsCommand) checkLoggers(ctx context.Context, broker string, add []
 	if err != nil {
 		return err
 	}
-	known := func(name string) bool {
-		return slices.ContainsFunc(loggers, func(e configEntry) bool { return e.Name == name })
+	var names, unknown []string
+	for _, e := range loggers {
+		names = append(names, e.Name)
 	}
-	var unknown []string
+	known := func(name string) bool { return slices.Contains(names, name) }
 	for _, name := range remove {
 		if !known(name) {
 			unknown = append(unknown, name)
@@ -175,6 +176,10 @@ func (c *configsCommand) checkLoggers(ctx context.Context, broker string, add []
 		}
 	}
 	if unknown != nil {
+		if known("tidemark.audit") { // Kafka has hundreds of loggers
+			c.env.Advise("this node has the loggers %s; tidemark.audit replaces kafka.authorizer.logger",
+				strings.Join(names, ", "))
+		}
 		return cli.Fail(cli.ClassInvalidConfig, "Invalid broker logger(s): %s", strings.Join(unknown, ","))
 	}
 	return nil
