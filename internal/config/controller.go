@@ -37,14 +37,14 @@ func (n *Node) Controller() Controller {
 
 // ControllerOnly reports whether props describe a node that has the controller role but not the broker role.
 func ControllerOnly(props map[string]string) bool {
-	roles := splitList(Trim(props["process.roles"]))
+	roles := SplitList(Trim(props["process.roles"]))
 	return slices.Contains(roles, "controller") && !slices.Contains(roles, "broker")
 }
 
 // ServesBrokers reports whether props alone describe a controller that other nodes can join. It ignores the bootstrap
 // servers, because whether they refer to another controller depends on the host and its disks.
 func ServesBrokers(props map[string]string) bool {
-	voters, _ := parseVoters(splitList(Trim(props["controller.quorum.voters"]))) // NewNode reports any error
+	voters, _ := parseVoters(SplitList(Trim(props["controller.quorum.voters"]))) // NewNode reports any error
 	return ControllerOnly(props) ||
 		!BrokerOnly(props) && (strings.EqualFold(Trim(props[OpenControllerKey]), "true") || len(voters) > 1)
 }

@@ -183,7 +183,7 @@ func (n *Node) withoutNewer(props, stored map[string]string) map[string]string {
 // rejectDuplicates rejects duplicate list elements, as Kafka 4.4 and later do. keys lists the keys in the request.
 func (n *Node) rejectDuplicates(props map[string]string, keys []string) error {
 	for _, name := range keys {
-		def, elements := brokerDefinition(name), splitList(Trim(props[name]))
+		def, elements := brokerDefinition(name), SplitList(Trim(props[name]))
 		if n.release >= metadata.Kafka44 && def != nil && def.Type == List && def.Update != ReadOnly &&
 			def.Name != provider.Key && len(distinct(elements)) < len(elements) {
 			return invalidConfig("Configuration '%s' values must not be duplicated.", def.Name)

@@ -38,7 +38,7 @@ func (n *Node) checkGroup(configs map[string]string) error {
 }
 
 func checkDistinctTags(name string, props map[string]string) error {
-	if tags := splitList(Trim(props[name])); len(distinct(tags)) < len(tags) {
+	if tags := SplitList(Trim(props[name])); len(distinct(tags)) < len(tags) {
 		return invalidConfig("%s must not contain duplicate tag keys.", name)
 	}
 	return nil

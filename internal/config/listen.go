@@ -34,11 +34,11 @@ func (l Listener) IsLocal() bool {
 // ListenOn replaces the client listeners in props with one at HOST:PORT, without encryption or authentication. It
 // returns the protections that are lost with the replaced listeners.
 func ListenOn(props map[string]string, address string) []Guard {
-	controllers := splitList(strings.ToUpper(props["controller.listener.names"]))
+	controllers := SplitList(strings.ToUpper(props["controller.listener.names"]))
 	protocols, _ := parsePairs(protocolsKey, strings.ToUpper(props[protocolsKey])) // NewNode reports any error
 	var listeners []string
 	var lost []Guard
-	for _, entry := range splitList(Trim(props[listenersKey])) {
+	for _, entry := range SplitList(Trim(props[listenersKey])) {
 		name, _, _ := strings.Cut(strings.ToUpper(entry), "://")
 		switch l := (Listener{Protocol: cmp.Or(protocols[name], name)}); {
 		case slices.Contains(controllers, name):

@@ -127,7 +127,7 @@ func (n *Node) namesSecureListener() (bool, error) {
 // parsePairs reads a comma-separated list of KEY:VALUE pairs. It splits each pair at its last colon.
 func parsePairs(name, text string) (map[string]string, error) {
 	pairs := make(map[string]string)
-	for _, pair := range splitList(strings.TrimSpace(text)) {
+	for _, pair := range SplitList(strings.TrimSpace(text)) {
 		i := strings.LastIndexByte(pair, ':')
 		if i < 0 {
 			return nil, invalidConfig("Error parsing configuration property '%s': begin 0, end -1, length %d", name, len(pair))

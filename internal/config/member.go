@@ -91,7 +91,7 @@ func (n *Node) replicaReceiveBuffer() int32 {
 
 // BrokerOnly reports whether props describe a node that has the broker role but not the controller role.
 func BrokerOnly(props map[string]string) bool {
-	roles := splitList(Trim(props["process.roles"]))
+	roles := SplitList(Trim(props["process.roles"]))
 	return slices.Contains(roles, "broker") && !slices.Contains(roles, "controller")
 }
 

@@ -77,7 +77,7 @@ func parseValue(name, text string, t Type) (value, error) {
 	case Double:
 		v.f, ok = javafloat.Parse(trimmed)
 	case List:
-		v.list = splitList(trimmed)
+		v.list = SplitList(trimmed)
 	default:
 		v.s = trimmed
 	}
@@ -87,9 +87,9 @@ func parseValue(name, text string, t Type) (value, error) {
 	return v, nil
 }
 
-// splitList splits at commas and trims the whitespace around them. It keeps empty elements, even trailing ones. An
+// SplitList splits at commas and trims the whitespace around them. It keeps empty elements, even trailing ones. An
 // empty string yields an empty list.
-func splitList(text string) []string {
+func SplitList(text string) []string {
 	if text == "" {
 		return []string{}
 	}

@@ -5,12 +5,14 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"path"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/config"
 	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -23,6 +25,12 @@ const cordonDelay = 3 * time.Second
 
 func (b *broker) supportsCordon() bool {
 	return metadata.SupportsCordonedDirectories(b.features["metadata.version"])
+}
+
+// hasUnreportedCordon reports whether the broker rejects moves to a directory although DescribeLogDirs does not say so.
+func (b *broker) hasUnreportedCordon(dir string) bool {
+	return !b.supportsCordon() && slices.ContainsFunc(config.SplitList(b.configs.value(cordonKey)),
+		func(listed string) bool { return listed == "*" || path.Clean(listed) == dir })
 }
 
 // changeBroker adds entries to the journal, and makes the edits that they describe.

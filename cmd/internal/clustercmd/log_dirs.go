@@ -36,7 +36,7 @@ func (b *broker) setLogDirs(dirs []kmsg.DescribeLogDirsResponseDir) {
 	b.dirs, b.logs = nil, map[partitionID]replicaLog{}
 	future := map[partitionID]replicaLog{}
 	for _, described := range filter(dirs, func(d kmsg.DescribeLogDirsResponseDir) bool { return d.ErrorCode == 0 }) {
-		d := &logDir{path: described.Dir, cordoned: described.IsCordoned,
+		d := &logDir{path: described.Dir, cordoned: described.IsCordoned || b.hasUnreportedCordon(described.Dir),
 			Volume: placement.Volume{UsableBytes: described.UsableBytes, TotalBytes: described.TotalBytes}}
 		b.dirs = append(b.dirs, d)
 		for _, t := range described.Topics {

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"tidemark/internal/base/lists"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
 )
@@ -29,6 +30,7 @@ func (l *Live) ListDifferences(image *metadata.Image) {
 	}
 	l.warnOfOlderValues()
 	l.warnOfEarlyAccess(image)
+	l.warnOfIgnoredCordon(image)
 	for _, s := range ineffectiveIn(image, node) {
 		shown := s.resources[:min(len(s.resources), namedResources)]
 		fields := []any{"key", s.key, "type", s.kind, "resources", shown}
@@ -56,6 +58,7 @@ func (l *Live) SummarizeDifferences(image *metadata.Image) {
 	}
 	l.warnOfOlderValues()
 	l.warnOfEarlyAccess(image)
+	l.warnOfIgnoredCordon(image)
 	for _, s := range ineffectiveIn(image, node) {
 		if !s.why.Harmless {
 			keys = append(keys, s.key)
@@ -87,6 +90,16 @@ func (l *Live) warnOfEarlyAccess(image *metadata.Image) {
 			l.log.Warn("groups of this type are rejected, because their feature is disabled", "key", key, "type", g.kind,
 				"feature", g.feature)
 		}
+	}
+}
+
+// warnOfIgnoredCordon warns if the controller cannot learn that the whole broker is cordoned. A cordon of only some
+// directories works at any metadata version, because the broker chooses among them.
+func (l *Live) warnOfIgnoredCordon(image *metadata.Image) {
+	c, level := l.Broker(), image.MetadataVersion()
+	if level > 0 && !metadata.SupportsCordonedDirectories(level) && len(lists.Without(c.LogDirs, c.CordonedLogDirs)) == 0 {
+		l.log.Warn("all log directories are cordoned, but the broker gets new partitions until metadata.version is 4.3",
+			"key", "cordoned.log.dirs")
 	}
 }
 

@@ -21,7 +21,7 @@ func (a *API) alterConfigs(c *call, request *kmsg.AlterConfigsRequest) kmsg.Resp
 		}
 	}
 	a.checkAlterations(c, all, true, request.ValidateOnly)
-	alter := controller.AlterConfigs{ValidateOnly: request.ValidateOnly}
+	alter := controller.AlterConfigs{ValidateOnly: request.ValidateOnly, Direct: a.bypassesBrokers(c)}
 	for _, x := range acceptedAlterations(all) {
 		replace := controller.ReplaceConfigs{Resource: x.resource}
 		for _, op := range x.ops {

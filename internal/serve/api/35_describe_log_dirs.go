@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/logdir"
@@ -40,7 +41,7 @@ func (a *API) describeLogDirs(c *call, request *kmsg.DescribeLogDirsRequest) kms
 	for _, d := range a.Dirs.Directories() {
 		out := kmsg.NewDescribeLogDirsResponseDir()
 		out.Dir, out.TotalBytes, out.UsableBytes = d.Path, -1, -1
-		out.IsCordoned = d.Cordoned
+		out.IsCordoned = d.Cordoned && metadata.SupportsCordonedDirectories(a.Metadata.Image().MetadataVersion())
 		if err := a.describeLogDir(d, logs, &out); err != nil {
 			a.Logger.Warn("log directory cannot be described", "dir", d.Path, "error", err)
 			out.ErrorCode, out.Topics = a.reportError(c, kerr.KafkaStorageError), nil

@@ -21,7 +21,7 @@ func (a *API) incrementalAlterConfigs(c *call, request *kmsg.IncrementalAlterCon
 		}
 	}
 	a.checkAlterations(c, all, false, request.ValidateOnly)
-	alter := controller.IncrementalAlterConfigs{ValidateOnly: request.ValidateOnly}
+	alter := controller.IncrementalAlterConfigs{ValidateOnly: request.ValidateOnly, Direct: a.bypassesBrokers(c)}
 	for _, x := range acceptedAlterations(all) {
 		alter.Resources = append(alter.Resources, controller.AlterResource{Resource: x.resource, Ops: x.ops})
 	}

@@ -27,7 +27,7 @@ func (a *API) envelope(c *call, request *kmsg.EnvelopeRequest, done func(kmsg.Re
 		return
 	}
 	client := newCall(c.ctx, inner, nil)
-	client.relayed = c.ctx.Value(originKey{}) != nil
+	client.forwarded, client.relayed = true, c.ctx.Value(originKey{}) != nil
 	client.auditedBySender = client.relayed || quorum.IsAudited(&request.UnknownTags)
 	// The throttle time is returned in the inner response, and the broker mutes the client. The broker's connection to
 	// this controller must not be muted.

@@ -27,6 +27,9 @@ func acceptedAlterations(all []configAlteration) []configAlteration {
 	return onlyAccepted(all, all)
 }
 
+// bypassesBrokers reports whether a client has sent its request to a controller listener.
+func (a *API) bypassesBrokers(c *call) bool { return a.onController() && !c.forwarded }
+
 // submitAlterations sends the accepted alterations to the controller, and audits the changes.
 func (a *API) submitAlterations(c *call, request kmsg.Request, cmd controller.Command, all []configAlteration,
 	validateOnly bool) {

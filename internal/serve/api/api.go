@@ -140,6 +140,8 @@ type call struct {
 	local   bool          // see API.LocalClient
 	// notController is set if the response says that this node is not the active controller.
 	notController bool
+	// forwarded is set if the request arrived in an envelope.
+	forwarded bool
 	// relayed is set if the broker in this process forwarded the request. That broker reports the throttle time.
 	relayed bool
 	// auditedBySender is set on a controller if the broker that has sent the request writes it to its own audit log.

@@ -1,11 +1,13 @@
 package controller
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
+	"tidemark/internal/base/lists"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
 )
@@ -39,6 +41,7 @@ type AlterResource struct {
 type IncrementalAlterConfigs struct {
 	Resources    []AlterResource
 	ValidateOnly bool
+	Direct       bool // the client has sent the request to the controller, so no broker has validated it
 }
 
 // ReplaceConfigs is the whole new configuration of one resource.
@@ -51,6 +54,7 @@ type ReplaceConfigs struct {
 type AlterConfigs struct {
 	Resources    []ReplaceConfigs
 	ValidateOnly bool
+	Direct       bool // see IncrementalAlterConfigs
 }
 
 // AlterConfigsResult lists the resources in the order of the command.
@@ -69,7 +73,7 @@ func (c IncrementalAlterConfigs) decide(d *decider) (any, error) {
 	for i, r := range c.Resources {
 		resources[i] = r.Resource
 	}
-	return d.alterAll(resources, c.ValidateOnly, func(i int) ([]metadata.Record, error) {
+	return d.alterAll(resources, c.ValidateOnly, c.Direct, func(i int) ([]metadata.Record, error) {
 		if err := CheckConfigOps(c.Resources[i].Ops); err != nil {
 			return nil, err
 		}
@@ -82,7 +86,7 @@ func (c AlterConfigs) decide(d *decider) (any, error) {
 	for i, r := range c.Resources {
 		resources[i] = r.Resource
 	}
-	return d.alterAll(resources, c.ValidateOnly, func(i int) ([]metadata.Record, error) {
+	return d.alterAll(resources, c.ValidateOnly, c.Direct, func(i int) ([]metadata.Record, error) {
 		ops := make([]ConfigOp, len(c.Resources[i].Configs))
 		for k, entry := range c.Resources[i].Configs {
 			ops[k] = ConfigOp{entry.Key, OpSet, entry.Value}
@@ -95,7 +99,7 @@ func (c AlterConfigs) decide(d *decider) (any, error) {
 }
 
 // alterAll processes each resource separately and rejects duplicates.
-func (d *decider) alterAll(resources []metadata.ConfigResource, validateOnly bool,
+func (d *decider) alterAll(resources []metadata.ConfigResource, validateOnly, direct bool,
 	alter func(i int) ([]metadata.Record, error)) (any, error) {
 	count := map[metadata.ConfigResource]int{}
 	for _, r := range resources {
@@ -111,8 +115,9 @@ func (d *decider) alterAll(resources []metadata.ConfigResource, validateOnly boo
 			out.Err = reject(ErrInvalidRequest, "Unknown resource type %d", r.Type)
 		default:
 			records, err := alter(i)
-			out.Err = asError(err, ErrInvalidConfig)
-			d.records = append(d.records, records...)
+			if out.Err = asError(cmp.Or(err, d.checkCordon(r, records, direct)), ErrInvalidConfig); out.Err == nil {
+				d.records = append(d.records, records...)
+			}
 		}
 		res.Resources = append(res.Resources, out)
 	}
@@ -258,6 +263,7 @@ func (d *decider) checkedChanges(r metadata.ConfigResource, changes, removals []
 const (
 	maxConfigValue = 32767
 	minISRKey      = "min.insync.replicas"
+	cordonKey      = "cordoned.log.dirs"
 	uncleanKey     = "unclean.leader.election.enable"
 )
 
@@ -272,6 +278,28 @@ func (d *decider) checkMinISR(c *metadata.ConfigRecord) error {
 	}
 	if c.Value == nil {
 		return reject(ErrInvalidConfig, "Cluster-level min.insync.replicas cannot be removed while ELR is enabled.")
+	}
+	return nil
+}
+
+// checkCordon rejects a cordon that would have no effect, or whose paths no broker has validated. Unlike in Kafka, a
+// stored cordon can be kept, reduced or deleted at any metadata version.
+func (d *decider) checkCordon(r metadata.ConfigResource, records []metadata.Record, direct bool) error {
+	for _, rec := range records {
+		c, ok := rec.Body.(*metadata.ConfigRecord)
+		if !ok || r.Type != metadata.ResourceBroker || c.Name != cordonKey || c.Value == nil {
+			continue
+		}
+		current, stored := d.Image.Config(r).Get(cordonKey)
+		adds := len(lists.Without(config.SplitList(config.Trim(*c.Value)), config.SplitList(config.Trim(current)))) > 0
+		switch {
+		case !metadata.SupportsCordonedDirectories(d.level) && (adds || !stored):
+			return reject(ErrInvalidConfig, "The %s configuration value cannot be set because it requires "+
+				"metadata.version >= 4.3-IV0", cordonKey)
+		case direct && adds: // the two spaces are in Kafka's text
+			return reject(ErrInvalidConfig, "When updating %s via controllers,  the new value must be a subset of the "+
+				"current configuration value.", cordonKey)
+		}
 	}
 	return nil
 }
