@@ -155,20 +155,26 @@ func isExact(sum *summary.Summary) bool {
 }
 
 // canImprove reports whether a summary from the records in the first end bytes would let searches skip more than sum,
-// which may be nil. Before data format 7, markers counted as data, which the first marker of a transactional log shows.
+// which may be nil. Before data format 7, markers counted as data.
 func (s *Segment) canImprove(sum *summary.Summary, end int64) bool {
-	if !isExact(sum) {
-		return true
+	return !isExact(sum) || !sum.HasMarkers() && s.findMarker(sum.LastPos(), end)
+}
+
+// findMarker reports whether it has found a marker. To avoid a scan of every ordinary segment, it searches only if the
+// first or the last batch is transactional.
+func (s *Segment) findMarker(lastPos, end int64) bool {
+	transactional := func(pos int64) bool {
+		h, ok, _ := s.headerAt(pos, end) // after an error, the existing summary remains in use
+		return ok && h.IsTransactional()
+	}
+	if !transactional(0) && !transactional(lastPos) {
+		return false
 	}
 	sc := s.scan(0, end, scanOptions{mayBeTorn: true})
 	defer sc.close()
 	for sc.next() {
-		switch h := sc.Header(); {
-		case !h.IsTransactional():
-			return false
-		case h.IsControl() && h.Count > 0:
-			b, _ := s.blockOf(sum, h.BaseOffset)
-			return !b.HasMarkers
+		if h := sc.Header(); h.IsControl() {
+			return true
 		}
 	}
 	return false

@@ -45,7 +45,7 @@ func (s *Segment) DataOutline(end int64) (_ []summary.Block, err error) {
 			return nil, err
 		}
 	}
-	if _, largest := sum.Bounds(); largest > math.MinInt64 && !sum.MarkersAhead() {
+	if sum.HasData() && !sum.MarkersAhead() {
 		return nil, nil
 	}
 	blocks, err := sum.Outline(s.summary.handle())

@@ -6,8 +6,10 @@ import (
 	"slices"
 	"testing"
 
+	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/summary"
+	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
 )
@@ -99,5 +101,42 @@ func TestSegmentOfAClosedLogStoresNoSummary(t *testing.T) {
 	h.s.StoreSummary()
 	if _, err := h.disk.Stat("/d/" + layout.SummaryName(100)); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the summary file: %v", err)
+	}
+}
+
+// Otherwise, lookups would skip the segment, and retention would delete it early.
+func TestLostTimeIndexEntryOfAMarkerIsDetected(t *testing.T) {
+	s := written(t, 0)
+	for offset := int64(100); offset < 200; offset++ {
+		if offset == 150 {
+			add(t, s, abortMarker(t, offset, 7))
+		} else {
+			add(t, s, sized(t, offset, 2000, 5))
+		}
+	}
+	must.Succeed(t, writerOf(s).Finish())
+	s.StoreSummary()
+	corrupt(t, s, layout.TimeIndex, shorten(index.TimeEntrySize))
+	s.Release()
+	s = Open(s.env, s.base, s.cfg, presentFiles(s.env, s.base))
+	if problem, err := s.checkEnds(); problem == "" || err != nil {
+		t.Errorf("the quick check accepts the time index: %v", err)
+	}
+	wantLargest(t, s, 1000)
+	wantFound(t, s, 6, 150)
+}
+
+func TestOnlySummariesThatCountMarkersAsDataAreReplaced(t *testing.T) {
+	for _, timestamp := range []int64{5, 1 << 50} {
+		s, old := written(t, 0), summary.New(100)
+		for _, b := range []record.Batch{sized(t, 100, 200, timestamp), abortMarker(t, 101, 7)} {
+			one := summary.BatchOf(b.Header(), sizeOf(t, s))
+			one.Marker = false
+			old.Add(one)
+			add(t, s, b)
+		}
+		if size := sizeOf(t, s); !s.canImprove(old, size) || s.canImprove(s.summary.peek(s), size) {
+			t.Errorf("timestamp %d: the old summary is kept, or the new one is replaced", timestamp)
+		}
 	}
 }

@@ -5,8 +5,7 @@
 // Because it also holds the smallest timestamps, a scan of a time range can skip blocks that are too new.
 //
 // A transaction marker has the broker's time, which can be far from that of the records around it. ListOffsets must
-// find markers, and a search for records must not be misled by them, so a block has one range for each. This is the
-// only index that distinguishes the two.
+// find markers, and a search for records must not be misled by them, so a block has one range for each.
 //
 // A block is a run of whole batches of about [BlockBytes]. 128 blocks make a page, and a directory has one entry for
 // each page, in the form of a block that covers the whole page. A segment has at most 2 GiB, so two levels are

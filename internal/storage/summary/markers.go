@@ -33,6 +33,16 @@ func kindOf(a, b Batch) kind {
 	return withMarkers
 }
 
+// HasData reports whether the segment has any record other than a marker.
+func (s *Summary) HasData() bool { return s.whole().data != emptyRange }
+
+// HasMarkers reports whether the segment has had a marker. It is always false for a summary from Tidemark 0.5.0.
+func (s *Summary) HasMarkers() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.kind != withoutMarkers
+}
+
 // MarkersAhead reports whether the time index may show the time of markers instead of that of the data.
 func (s *Summary) MarkersAhead() bool {
 	s.mu.Lock()

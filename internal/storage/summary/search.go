@@ -36,7 +36,6 @@ type Block struct {
 	Pos, End    int64 // the batches begin at positions in [Pos, End)
 	From, To    int64 // the records have offsets in [From, To)
 	LargestData int64 // the largest timestamp of the data, or math.MinInt64
-	HasMarkers  bool  // the block has markers, and keeps their timestamps separately
 }
 
 var buffers = sync.Pool{New: func() any { return new([pageSize]byte) }}
@@ -70,8 +69,7 @@ func (s *Summary) Search(file io.ReaderAt, q Query, fn func(Block) bool) error {
 }
 
 func between(b, next block) Block {
-	return Block{Pos: b.pos, End: next.pos, From: b.offset, To: next.offset,
-		LargestData: b.data.largest, HasMarkers: b.markers != emptyRange}
+	return Block{Pos: b.pos, End: next.pos, From: b.offset, To: next.offset, LargestData: b.data.largest}
 }
 
 // nextPage returns the first full page at or after i that may match q, or else the last, partial page.

@@ -126,15 +126,22 @@ func (s *Summary) Blocks() int {
 	return len(s.directory)*pageBlocks + s.tail.len() + 1
 }
 
-// Bounds returns the smallest timestamp of the data, which may be [Unknown], and the largest.
+// Bounds returns the smallest timestamp of all records and markers, which may be [Unknown], and the largest.
 func (s *Summary) Bounds() (smallest, largest int64) {
+	b := s.whole()
+	all := b.data.union(b.markers)
+	return all.smallest, all.largest
+}
+
+// whole returns a block with the timestamp ranges of the whole segment.
+func (s *Summary) whole() block {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all := s.tail.widened(s.open)
 	for _, e := range s.directory {
 		all.widen(e.block)
 	}
-	return all.data.smallest, all.data.largest
+	return all
 }
 
 // LastPos returns the position of the last batch.

@@ -49,7 +49,7 @@ func wantBlocks(batches []Batch, q Query) (want []Block) {
 			one, r := rest[n], ranges[rest[n].Marker]
 			ranges[one.Marker] = timeRange{min(r.smallest, one.Smallest), max(r.largest, one.Largest)}
 		}
-		b.LargestData, b.HasMarkers = ranges[false].largest, ranges[true] != emptyRange
+		b.LargestData = ranges[false].largest
 		touches := func(r timeRange) bool { return r.largest >= q.Earliest && r.smallest <= q.Latest }
 		if from, rest = rest[n-1].LastOffset+1, rest[n:]; len(rest) > 0 {
 			b.End, b.To = rest[0].Pos, from
@@ -134,8 +134,8 @@ func TestFilesOfDataFormat3(t *testing.T) {
 	loaded, got, err := read(t, file)
 	must.Succeed(t, err)
 	found, err := search(loaded, file, Query{Earliest: 128, Latest: 128})
-	want := []Block{{127 * BlockBytes, 128 * BlockBytes, 1254, 1256, 128, false},
-		{128 * BlockBytes, 129 * BlockBytes, 1256, 1258, 129, false}}
+	want := []Block{{127 * BlockBytes, 128 * BlockBytes, 1254, 1256, 128},
+		{128 * BlockBytes, 129 * BlockBytes, 1256, 1258, 129}}
 	if got != fingerprint || err != nil || !slices.Equal(found, want) {
 		t.Errorf("stamp %+v, blocks %v, %v", got, found, err)
 	}
