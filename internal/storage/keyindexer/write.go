@@ -84,7 +84,11 @@ func collectKeys(b *keyindex.Builder, scan *segment.RecordScan, base, size int64
 	return cmp.Or(scan.Err(), pace(size-paced))
 }
 
+// addKeys omits transaction markers, which would extend the time range of their blocks to the broker's time.
 func addKeys(b *keyindex.Builder, scan *segment.RecordScan) error {
+	if scan.IsControl() {
+		return nil
+	}
 	complete, err := scan.Each(func(r *record.Record) { b.Add(r.Key, r.Timestamp) })
 	if !complete {
 		b.AddUnknown()

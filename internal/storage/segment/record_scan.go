@@ -38,6 +38,9 @@ func (r *RecordScan) Next() (batch Stretch, ok bool) {
 	return Stretch{Segment: r.s.base, Pos: r.lastPos, End: r.batches.End(), From: h.BaseOffset, To: h.NextOffset()}, true
 }
 
+// IsControl reports whether the current batch is a control batch.
+func (r *RecordScan) IsControl() bool { return new(r.batches.Header()).IsControl() }
+
 // Each calls fn for the records of the current batch, and reports whether it could decode all of them. It verifies the
 // very bytes that it decodes, because the scanner may have read a large batch twice.
 func (r *RecordScan) Each(fn func(*record.Record)) (complete bool, err error) {
