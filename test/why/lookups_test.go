@@ -1,6 +1,7 @@
 package why_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -146,5 +147,25 @@ func TestMissingSummaryIsNotedUntilItsFirstUse(t *testing.T) {
 		w.done(w.admin.ListOffsetsAfterMilli(w.Context(), ago(0), w.topic))
 		time.Sleep(2 * time.Second) // the build runs in the background, but the scrub has not started yet
 		expect(w.askBroker(), false)
+	})
+}
+
+func TestReportUsesTheTimeOfTheData(t *testing.T) {
+	simulate(t, true, func(t *testing.T, w *fixture) {
+		w.question.Topics, w.question.Notes = []string{w.topic}, true
+		w.create(1, "retention.ms=14400000")
+		for _, age := range []time.Duration{6 * time.Hour, 5 * time.Hour} {
+			w.must(w.beginTransaction(time.Now().Add(-age)).EndTransaction(w.Context(), true))
+		}
+		expect := func(r *why.Report) {
+			for _, want := range []string{"its newest record is 5h", "tidemark log find --bootstrap-server"} {
+				if text := fmt.Sprintf("%+v", r); !strings.Contains(text, want) {
+					t.Errorf("no %q in %s", want, text)
+				}
+			}
+		}
+		expect(w.askBroker())
+		w.node.Stop(w)
+		expect(w.askDirectory())
 	})
 }

@@ -35,6 +35,7 @@ func reprocessedDay(t *testing.T, segmentBytes int32) searchNode {
 		for i := range records {
 			records[i] = record.Record{Timestamp: pastDay + int64(100*batch+i)*3600, Value: bytes.Repeat([]byte("v"), 200)}
 		}
+		records[0].Key = []byte("first")
 		l.append(1, record.None, records...)
 		l.endTransaction(1, batch%10 != 5)
 	}
@@ -80,6 +81,7 @@ func TestSearchesOfAReprocessedDay(t *testing.T) {
 		expectMarkerWarnings(t, source)
 		expectSearch(t, hourRange(23)+source, 1000, 240<<10)
 		expectSearch(t, hourRange(5)+source, 1000, 240<<10)
+		expectSearch(t, "--key-equals first"+hourRange(23)+source, 10, 240<<10)
 		expectSearch(t, "--isolation read_committed"+hourRange(5)+source, 900, 400<<10)
 		expectSearch(t, "--topic day --from @1700000000 "+source, 0, 4<<10)
 		expectSearch(t, "--control --topic day --from @1700000000 "+source, 240, 6<<20)
@@ -87,6 +89,7 @@ func TestSearchesOfAReprocessedDay(t *testing.T) {
 			0, `"startOffset":23230,"endOffset":24240`)
 	}
 	check(n.dir)
+	expectLog(t, "cat"+hourRange(30)+n.dir, 0, "(the time of a transaction marker)")
 	expectLog(t, "stats --json --topic day "+n.dir, 0, `"outOfOrder":0`)
 	expectMarkerWarnings(t, n.upload(tiertest.Layouts[0], kafka.TopicPartition{Topic: "day"}))
 	b := n.start()

@@ -48,6 +48,9 @@ func extentText(e inspect.Extent, zone *time.Location) string {
 	text := offsetsText(e.Start, e.End)
 	if e.FirstMs >= 0 && e.LargestMs >= 0 {
 		text += fmt.Sprintf(", from %s to %s", human.FormatTime(e.FirstMs, zone), human.FormatTime(e.LargestMs, zone))
+		if e.LargestIsMarker {
+			text += " (the time of a transaction marker)"
+		}
 	}
 	return text
 }

@@ -147,6 +147,8 @@ type Partition struct {
 	RemoteBytes   int64 `json:"RemoteBytes,omitempty"`
 	// NewestMs is the largest timestamp of the newest records, or 0.
 	NewestMs int64 `json:"NewestMs,omitempty"`
+	// LastDataMs is the timestamp of the last batch of data if transaction markers are known to be much newer, or else 0.
+	LastDataMs int64 `json:"LastDataMs,omitempty"`
 	// Rate is the write rate in offsets per second, estimated from the record timestamps of the last few minutes.
 	Rate float64 `json:"Rate,omitempty"`
 	// MinInSync is the min.insync.replicas that the leader applies.

@@ -1,12 +1,14 @@
 package survey
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/logsearch"
 )
 
 const (
@@ -64,9 +66,10 @@ func (r *leaderReader) describe(p *replica.Partition) Partition {
 	}
 	out.MinInSync, out.Stragglers = p.State().MinInSyncReplicas, p.LaggingFollowers()
 	segments, _ := log.Outline() // a failing disk is reported as offline instead
+	markersAhead := false
 	for _, s := range segments {
 		if out.Bytes += s.SizeBytes; s.SizeBytes > 0 {
-			out.NewestMs = max(0, s.Largest)
+			out.NewestMs, markersAhead = max(0, s.Largest), s.MarkersAhead
 		}
 	}
 	if out.Start >= out.End {
@@ -74,8 +77,15 @@ func (r *leaderReader) describe(p *replica.Partition) Partition {
 	} else {
 		out.Undated = !r.readTimestamps(&out, logPosition{p.TopicID, p.ID, out.End}, log)
 	}
+	if markersAhead && r.budget.take() {
+		out.LastDataMs = logsearch.LogFinder{Log: &log.Reader}.LastDataTimestamp(context.Background(), out.End)
+	}
 	return out
 }
+
+// NewestRecordMs is the time to display. Unlike NewestMs, which retention and rates depend on, it prefers data to
+// transaction markers.
+func (p *Partition) NewestRecordMs() int64 { return cmp.Or(p.LastDataMs, p.NewestMs) }
 
 // readTimestamps fills in p.NewestMs and p.Rate, and reports whether it succeeded.
 func (r *leaderReader) readTimestamps(p *Partition, end logPosition, log *commitlog.Log) bool {

@@ -115,7 +115,8 @@ func (c *console) replicaTable(topic *metadata.Topic) *table[replicaRow] {
 			{"High watermark", "end", numberColumn,
 				ofLog(func(p *survey.Partition) float64 { return float64(p.HighWatermark) })},
 			{"Size", "size", numberColumn, ofLog(func(p *survey.Partition) float64 { return float64(p.Bytes) })},
-			{"Newest record", "newest", numberColumn, ofLog(func(p *survey.Partition) float64 { return float64(p.NewestMs) })},
+			{"Newest record", "newest", numberColumn,
+				ofLog(func(p *survey.Partition) float64 { return float64(p.NewestRecordMs()) })},
 			{"Records/s", "rate", numberColumn, ofLog(func(p *survey.Partition) float64 { return p.Rate })},
 		}}
 	return newTable(c.view, spec, all, func(p partitionSummary) replicaRow { return c.replicaRow(topic.Name, p) })
@@ -133,7 +134,7 @@ func (c *console) replicaRow(topic string, p partitionSummary) replicaRow {
 	}
 	if log := p.log; log != nil {
 		r.Log = &logCells{Start: link{Text: itoa(log.Start)}, HighWatermark: link{Text: itoa(log.HighWatermark)},
-			Bytes: log.Bytes, Newest: c.ago(log.NewestMs), Rate: formatRate(log.Rate, log.Undated)}
+			Bytes: log.Bytes, Newest: c.ago(log.NewestRecordMs()), Rate: formatRate(log.Rate, log.Undated)}
 		if log.Start < log.HighWatermark {
 			r.Log.Start.Address = c.recordURL(topic, p.id, log.Start)
 		}

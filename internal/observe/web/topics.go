@@ -50,7 +50,8 @@ func (c *console) summarizeTopic(topic *metadata.Topic) topicSummary {
 		}
 		t.Bytes, t.offsets = t.Bytes+p.log.Bytes, t.offsets+p.log.End-p.log.Start
 		t.remote = t.remote || p.log.RemoteOffsets > 0
-		t.newestMs, t.rate, t.undated = max(t.newestMs, p.log.NewestMs), t.rate+p.log.Rate, t.undated || p.log.Undated
+		t.newestMs = max(t.newestMs, p.log.NewestRecordMs())
+		t.rate, t.undated = t.rate+p.log.Rate, t.undated || p.log.Undated
 	}
 	return t
 }

@@ -24,7 +24,7 @@ func (cs *clusterState) offsets(topic string, index int32) *survey.Partition {
 		return nil
 	}
 	stored := &survey.Partition{TopicPartition: p.TopicPartition, Start: p.Start, Stable: p.End, HighWatermark: p.End,
-		End: p.End, Bytes: p.SizeBytes, Retention: survey.RetentionOf(p.config)}
+		End: p.End, Bytes: p.SizeBytes, Retention: survey.RetentionOf(p.config), LastDataMs: p.LastDataMs}
 	if p.OpenTxn != nil {
 		stored.Stable = p.OpenTxn.FirstOffset
 	}

@@ -65,13 +65,18 @@ func retentionWaits(cs *clusterState, p *partition) *Finding {
 	if dueMs <= 0 {
 		return awaitsCheck(cs, p, -dueMs)
 	}
+	expiredMs := cs.nowMs - p.config.RetentionMs
+	lookup := cs.toolCommand("kafka-get-offsets").
+		Flag("--topic-partitions", fmt.Sprintf("%s:%d", regexp.QuoteMeta(p.Topic), p.Partition)).Flag("--time", expiredMs)
+	if markersAhead(cs, p) != nil { // the lookup stops at a marker, and only log find says where the records begin
+		lookup = cs.toolCommand("log find").Flag("--topic", p.Topic).Flag("--partition", p.Partition).
+			Flag("--time", expiredMs)
+	}
 	return newFinding(Note, "%s still has records that are %s old, because retention.ms deletes whole segments, and the "+
 		"newest record of the first one expires only in %s.", p, numFmt.Span(cs.nowMs-p.FirstMs), numFmt.Span(dueMs)).
 		advise("A lower segment.ms or segment.bytes keeps further writes from extending that time, but cannot shorten it.").
 		recommend(suggest("To hide the expired records from consumers now, run kafka-delete-records with the offset that "+
-			"this prints. That deletes all earlier records, but their bytes stay on the disk with the segment:",
-			cs.toolCommand("kafka-get-offsets").Flag("--topic-partitions", fmt.Sprintf("%s:%d", regexp.QuoteMeta(p.Topic),
-				p.Partition)).Flag("--time", cs.nowMs-p.config.RetentionMs)))
+			"this prints. That deletes all earlier records, but their bytes stay on the disk with the segment:", lookup))
 }
 
 // awaitsCheck reports an expired first segment that is waiting for the next retention check.

@@ -132,7 +132,7 @@ func (g *gatherer) topicState(name string) string {
 	}
 	var bytes, remoteBytes, newestMs int64
 	for _, p := range all {
-		bytes, remoteBytes, newestMs = bytes+p.Bytes, remoteBytes+p.RemoteBytes, max(newestMs, p.NewestMs)
+		bytes, remoteBytes, newestMs = bytes+p.Bytes, remoteBytes+p.RemoteBytes, max(newestMs, p.NewestRecordMs())
 	}
 	text += " and holds " + size(bytes)
 	if p := largest(all); p != nil {

@@ -11,20 +11,25 @@ import (
 type Extent struct {
 	Start, End         int64
 	FirstMs, LargestMs int64 // the timestamp of the first record, and the largest one; -1 if unknown
+	LargestIsMarker    bool
 }
 
-// ReadExtent reads the list of segments and the first batch. For a cluster, it returns only the offsets.
+// ReadExtent reads the list of segments and two batches. For a cluster, it returns only the offsets.
 func ReadExtent(fsys vfs.FS, t target.Target, cfg commitlog.Config) (Extent, error) {
 	if t.Source != nil {
 		info := t.Source.Info()
-		return Extent{info.Start, info.End, record.NoTimestamp, record.NoTimestamp}, info.Err
+		return Extent{info.Start, info.End, record.NoTimestamp, record.NoTimestamp, false}, info.Err
 	}
 	log, err := target.OpenLog(fsys, t, cfg)
 	if err != nil {
 		return Extent{}, err
 	}
 	defer log.Close()
-	e := Extent{log.StartOffset(), log.EndOffset(), record.NoTimestamp, largestTimestamp(log)}
+	e := Extent{log.StartOffset(), log.EndOffset(), record.NoTimestamp, largestTimestamp(log), false}
+	if found, ok, _ := log.OffsetForTime(max(e.LargestMs, 0), e.End, nil); ok { // the ranges are useful without this
+		newest, _, _ := recordAt(log, found.Offset)
+		e.LargestIsMarker = newest.Control != ""
+	}
 	first, ok, err := recordAt(log, e.Start)
 	if ok {
 		e.FirstMs = first.Timestamp

@@ -32,6 +32,8 @@ type Profile struct {
 	FirstMs int64
 	// LatestMs is ProfileOptions.WrittenMs, or a later timestamp of the log that is not in the future.
 	LatestMs int64
+	// LastDataMs is the timestamp of the last batch of data if the newest sample is behind its markers, or else 0.
+	LastDataMs int64 `json:"-"`
 	// RecentBytes holds the bytes written in each of RecentSpans before LatestMs.
 	RecentBytes [len(RecentSpans)]int64
 	Future      *commitlog.TimestampOffset // the first record with a timestamp in the future
@@ -183,6 +185,9 @@ func (p *profiler) findTimes() error {
 		if s.SizeBytes > 0 && s.LargestTimestamp <= p.o.NowMs {
 			p.LatestMs = max(p.LatestMs, s.LargestTimestamp)
 		}
+	}
+	if len(p.Samples) > 0 && p.Samples[0].BehindMarkers.Bytes > 0 {
+		p.LastDataMs = logsearch.LogFinder{Log: p.log}.LastDataTimestamp(context.Background(), p.End)
 	}
 	first, ok, err := p.firstRecord(0)
 	if ok {

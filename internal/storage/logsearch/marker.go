@@ -90,12 +90,31 @@ func (l LogFinder) first(ctx context.Context, f filter.Filter) (commitlog.Timest
 	return found, err
 }
 
+func (l LogFinder) headerAt(ctx context.Context, offset int64) (record.Header, bool) {
+	for b, err := range l.Log.Batches(ctx, commitlog.Span{From: offset, To: offset + 1}) {
+		if err == nil {
+			return b.Header, true
+		}
+	}
+	return record.Header{}, false
+}
+
 // isMarker reads one batch header. It returns false if that fails.
 func (l LogFinder) isMarker(ctx context.Context, offset int64) bool {
-	for b, err := range l.Log.Batches(ctx, commitlog.Span{From: offset, To: offset + 1}) {
-		return err == nil && b.IsControl()
+	h, ok := l.headerAt(ctx, offset)
+	return ok && h.IsControl()
+}
+
+// LastDataTimestamp returns the largest timestamp of the last batch of data before the offset end, or 0 if it finds
+// none among the last few offsets.
+func (l LogFinder) LastDataTimestamp(ctx context.Context, end int64) int64 {
+	const maxMarkers = 16
+	for offset := end - 1; offset >= max(end-1-maxMarkers, l.Log.StartOffset()); offset-- {
+		if h, ok := l.headerAt(ctx, offset); ok && !h.IsControl() {
+			return max(h.MaxTimestamp, 0)
+		}
 	}
-	return false
+	return 0
 }
 
 // CheckLookup is [CheckMarker] for a result that may also be a record.
