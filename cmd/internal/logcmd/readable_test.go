@@ -26,7 +26,11 @@ func TestMissingKeysAreReported(t *testing.T) {
 		"another pair of that id": strings.ReplaceAll(config, "/first.p", "/second.p"),
 	} {
 		mustWrite(t, s.Config, []byte(text))
-		s.expect("verify BUCKET", 0, "warning: missing encryption key", want)
+		if want == "another pair of that id" {
+			s.expect("verify BUCKET", 1, "error key-missing", want)
+		} else {
+			s.expect("verify BUCKET", 0, "warning: missing encryption key", want)
+		}
 		s.expect("verify DATA", 1, "error key-missing", want)
 		s.expect("verify --deep DATA", 1, "error key-missing", want)
 		s.expect("restore --apply --old-cluster-is-gone BUCKET "+t.TempDir(), 1, "left: ", want)

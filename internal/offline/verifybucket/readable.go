@@ -64,14 +64,14 @@ func (pc *partitionCheck) reportInaccessible(c *remoteSegment, f verify.Finding)
 	pc.add(c, f)
 }
 
-// checkKey reports a missing key. That is usually no finding, so that a bucket can be verified without its keys.
+// checkKey reports a wrong key. A missing one is usually no finding, so that verifying a bucket needs no keys.
 func (pc *partitionCheck) checkKey(c *remoteSegment) {
 	if c.keyErr == nil {
 		return
 	}
 	pc.healthy = false // another segment may be the only readable copy
 	// Before they destroy a rotated key, operators verify their cluster with the remaining ones, and rely on the result.
-	if pc.Deep || pc.NeedsKeys || pc.cluster != nil && pc.Store.HasKeys() {
+	if pc.Deep || pc.NeedsKeys || errors.Is(c.keyErr, objects.ErrWrongKey) || pc.cluster != nil && pc.Store.HasKeys() {
 		pc.add(c, verify.Finding{Severity: verify.Error, Kind: KeyMissing, What: c.keyErr.Error(),
 			Breaks: fmt.Sprintf("with this configuration, consumers cannot read the segments of key pair %.64q", c.keyPair),
 			Repair: "add the key pair to the broker configuration, and pass that file as --config"})

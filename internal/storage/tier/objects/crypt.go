@@ -144,6 +144,9 @@ func (s *Store) newDataKey() (*dataKey, *encryptionJSON, error) {
 // ErrNoKey is wrapped by the error for a segment that the configured key pairs do not decrypt.
 var ErrNoKey = errors.New("missing encryption key")
 
+// ErrWrongKey is the [ErrNoKey] for a private key that is configured under the segment's id, but does not decrypt it.
+var ErrWrongKey = fmt.Errorf("%w", ErrNoKey)
+
 // HasKeys reports whether any key pair is configured.
 func (s *Store) HasKeys() bool { return len(s.pairs) > 0 }
 
@@ -154,11 +157,10 @@ func (s *Store) CheckKey(ctx context.Context, seg tier.Segment) error {
 	if err != nil || m.key == nil {
 		return err
 	}
-	if s.settings.KeyPairs[m.KeyPair].Unlisted {
+	if _, err = m.key(); s.settings.KeyPairs[m.KeyPair].Unlisted && !errors.Is(err, ErrWrongKey) {
 		return fmt.Errorf("%w: the segment is encrypted with the key pair %q, which brokers ignore until you add it to "+
 			"encryption.key.pairs", ErrNoKey, m.KeyPair)
 	}
-	_, err = m.key()
 	return err
 }
 
@@ -172,7 +174,7 @@ func (s *Store) unwrap(id string, wrapped, aad []byte) (*dataKey, error) {
 	key, err := rsa.DecryptOAEP(sha3.New512(), nil, private, wrapped, nil)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s does not decrypt the segment's key; it was encrypted with another pair of that id",
-			ErrNoKey, pairSetting(id, "private"))
+			ErrWrongKey, pairSetting(id, "private"))
 	}
 	return makeDataKey(key, aad)
 }
