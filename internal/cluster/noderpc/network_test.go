@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/peer"
@@ -72,6 +73,23 @@ func TestOlderTidemarkIsNamed(t *testing.T) {
 	for id, r := range ping.CallEach(t.Context(), n.o.Mux, map[int32]int{1: 0, 2: 0}) {
 		if r.Err == nil || !strings.Contains(r.Err.Error(), "older Tidemark") {
 			t.Errorf("node %d: %v", id, r.Err)
+		}
+	}
+}
+
+func TestBrokerThatAdvertisesAControllerIsNotStarting(t *testing.T) {
+	controller := serving(t, func(r kmsg.Request) kmsg.Response {
+		if r.Key() == protocol.KeyNodeRPC {
+			return &protocol.NodeRPCResponse{Payload: rejection(kerr.BrokerNotAvailable, "")}
+		}
+		return &kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: protocol.KeyVoter},
+			{ApiKey: protocol.KeyNodeRPC}}}
+	})
+	n := brokerAmong(t, &metadata.RegisterBrokerRecord{BrokerID: 1, IncarnationID: ofTidemark, EndPoints: controller},
+		&metadata.RegisterControllerRecord{ControllerID: 2, IncarnationID: ofTidemark, EndPoints: controller})
+	for id, want := range map[int32]string{1: "leads to a controller listener", 2: "still starting"} {
+		if _, err := ping.Call(t.Context(), n.o.Mux, id, 0); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("node %d: %v", id, err)
 		}
 	}
 }

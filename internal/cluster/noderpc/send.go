@@ -39,19 +39,28 @@ func (n *Network) sendOn(ctx context.Context, conn *peer.Conn, to target, reques
 		conn.Close()
 		return protocol.Payload{}, explain(err, to.address, conn.Versions())
 	}
+	payload := response.(*protocol.NodeRPCResponse).Payload
+	if to.broker && payload.ErrorCode != 0 && payload.Failure == "" && isController(conn.Versions()) {
+		payload.Failure = "it advertises " + to.address + ", which leads to a controller listener"
+	}
 	n.conns.Put(to.node, to, conn)
-	return response.(*protocol.NodeRPCResponse).Payload, nil
+	return payload, nil
+}
+
+// isController reports whether the API versions are those of a Tidemark controller listener.
+func isController(versions []protocol.Range) bool {
+	_, hasVotes := protocol.KafkaRange(protocol.KeyVoter).Intersect(versions)
+	return hasVotes
 }
 
 // explain describes a failed request for operators. versions is empty unless the connection was established.
 func explain(err error, address string, versions []protocol.Range) error {
-	_, hasVotes := protocol.KafkaRange(protocol.KeyVoter).Intersect(versions)
 	switch {
 	case errors.Is(err, peer.ErrRefused):
 		return explainedError{"nothing listens on " + address, err}
 	case errors.Is(err, context.DeadlineExceeded):
 		return explainedError{address + " did not respond before the timeout", err}
-	case errors.Is(err, kerr.UnsupportedVersion) && hasVotes:
+	case errors.Is(err, kerr.UnsupportedVersion) && isController(versions):
 		return explainedError{"it runs an older Tidemark, which does not support diagnostic requests", ErrUnknown}
 	case errors.Is(err, kerr.UnsupportedVersion):
 		return ErrKafka
