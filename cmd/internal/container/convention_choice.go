@@ -45,7 +45,7 @@ func (in input) findVolume() volume {
 }
 
 // conventionOfNewVolume allows for variables that were written for mergedConvention: it keeps that convention if the
-// broker would otherwise not start, or start with other security settings.
+// broker would otherwise not start, have other security settings, or have a shorter retention in a cluster.
 func (in input) conventionOfNewVolume(suggested convention) convention {
 	if suggested == unknownConvention {
 		return mergedConvention
@@ -55,7 +55,8 @@ func (in input) conventionOfNewVolume(suggested convention) convention {
 	switch {
 	case errMerged != nil:
 		return suggested
-	case errOwn != nil, merged.isSecured() && len(differences(merged, own, securityKeys)) > 0:
+	case errOwn != nil, merged.isSecured() && len(differences(merged, own, securityKeys)) > 0,
+		merged.safelyExtendsRetention(own):
 		return mergedConvention
 	}
 	return suggested

@@ -25,6 +25,9 @@ func TestConventions(t *testing.T) {
 		prefixed   = "KAFKA_CFG_LOG_RETENTION_MINUTES=7;"
 		hours      = "KAFKA_LOG_RETENTION_HOURS=9;KAFKA_CFG_LOG_RETENTION_HOURS=1;"
 		authorizer = "KAFKA_AUTHORIZER_CLASS_NAME=org.apache.kafka.metadata.authorizer.StandardAuthorizer;"
+		voters     = "KAFKA_CFG_CONTROLLER_QUORUM_VOTERS=1@a:9093,2@b:9093,3@c:9093;"
+		cluster    = bitnami + voters + "KAFKA_CFG_NODE_ID=1;KAFKA_CFG_LISTENERS=PLAINTEXT://a:9092,CONTROLLER://a:9093;"
+		forever    = "KAFKA_LOG_RETENTION_MS=-1;"
 		tls        = "KAFKA_ADVERTISED_LISTENERS=SSL://a:1;"
 	)
 	for name, c := range map[string]struct{ input, want, unwanted string }{
@@ -52,6 +55,15 @@ func TestConventions(t *testing.T) {
 		"protection, Kafka":   {bitnami + authorizer + inBitnami + kafka, "ignored KAFKA_AUTH", "class.name="},
 		"Bitnami's defaults":  {apache + tls + prefixed + inApache + kafka, "SSL://a:1", "client.auth"},
 		"defaults, 0.4.0":     {apache + tls + prefixed + inApache + merged, "client.auth=required", "ignored "},
+
+		"longer, alone":      {bitnami + forever, "ignored KAFKA_LOG_RETENTION_MS", "new volume"},
+		"longer, cluster":    {cluster + forever, "log.retention.ms=-1", "new volume"},
+		"longer, stored":     {cluster + forever + inBitnami + "volume convention=bitnami", "ignored ", "new volume"},
+		"longer offsets":     {cluster + "KAFKA_OFFSETS_RETENTION_MINUTES=99999", "minutes=99999", "new volume"},
+		"shorter, cluster":   {cluster + plain, "ignored KAFKA_LOG_RETENTION_MINUTES", "new volume"},
+		"shorter, secured":   {cluster + plain + authorizer, "about KAFKA_LOG_RETENTION_MINUTES", "ignored "},
+		"longer and shorter": {cluster + forever + "KAFKA_OFFSETS_RETENTION_MINUTES=1", "shorter retention", "ms=-1"},
+		"lower minimum ISR":  {cluster + "KAFKA_MIN_INSYNC_REPLICAS=2", "about KAFKA_MIN_INSYNC_REPLICAS", "replicas=2"},
 	} {
 		s, err := translate(parseInput(strings.ReplaceAll(c.input, ";", "\n")))
 		got := fmt.Sprint(err)

@@ -47,6 +47,7 @@ type startConfig struct {
 
 	// The remaining fields are set by validate.
 	nodeID              int32
+	durability          durability
 	controllerAddresses []string
 	plainListener       int // the index of the first client listener without TLS and SASL, or -1
 }
@@ -71,6 +72,9 @@ func translate(in input) (*startConfig, error) {
 		len(in.ignoredBy(apacheConvention)) > 0 && len(in.ignoredBy(bitnamiConvention)) > 0
 	if s.convention = chosen; chosen == mergedConvention && mixed {
 		s.warnAboutMerging(disputed)
+	}
+	if mixed {
+		in.warnAboutPeers(s, suggested)
 	}
 	return s, nil
 }

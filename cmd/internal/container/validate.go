@@ -61,6 +61,7 @@ func (s *startConfig) validate() error {
 	if err != nil {
 		return s.nameVariables(err)
 	}
+	s.durability = durabilityOf(node)
 	if err := s.rejectUnsupportedSecurity(node); err != nil {
 		return err
 	}
