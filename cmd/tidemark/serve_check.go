@@ -54,6 +54,9 @@ func reportCheck(env *cli.Env, o serveOptions, checked broker.CheckResult, start
 	if warns && status == 0 {
 		verdict, level = verdict+"; WARNING: this node may reject its peers", slog.LevelWarn
 	}
+	if len(checked.Listeners) > 0 && status == 0 {
+		verdict, level = verdict+"; WARNING: clients or peers may not reach this node", slog.LevelWarn
+	}
 	summary := []any{"status", status, "error", startErr}
 	if len(checked.Peers) > 0 {
 		missed := notReached(checked.Peers)
@@ -64,22 +67,10 @@ func reportCheck(env *cli.Env, o serveOptions, checked broker.CheckResult, start
 	}
 	if o.format.IsJSON() {
 		log := o.format.Logger(env.Stderr, everyLevel)
-		for _, gap := range checked.Gaps {
-			log.Info("not checked", "what", gap.What, "why", gap.Why)
-		}
-		for _, p := range checked.Peers {
-			log.Info("peer", "peer", p.Peer, "address", p.Address, "result", p.Status, "reason", p.Reason, "setting", p.Setting)
-		}
+		logCheckDetails(log, checked)
 		log.Log(context.Background(), level, verdict, summary...)
 	} else {
-		for _, gap := range checked.Gaps {
-			_, _ = fmt.Fprintf(env.Stdout, "not checked: %s: %s\n", gap.What, gap.Why)
-		}
-		for _, p := range checked.Peers {
-			if p.Status != peercheck.Rejected { // the error lists those
-				_, _ = fmt.Fprintf(env.Stdout, "%s: %s\n", p.Status, p)
-			}
-		}
+		printCheckDetails(env, checked)
 		if startErr != nil {
 			_, _ = fmt.Fprintln(env.Stderr, "tidemark:", startErr)
 		}
@@ -89,4 +80,30 @@ func reportCheck(env *cli.Env, o serveOptions, checked broker.CheckResult, start
 		return nil
 	}
 	return &cli.Exit{Code: status}
+}
+
+func logCheckDetails(log *slog.Logger, checked broker.CheckResult) {
+	for _, gap := range checked.Gaps {
+		log.Info("not checked", "what", gap.What, "why", gap.Why)
+	}
+	for _, p := range checked.Peers {
+		log.Info("peer", "peer", p.Peer, "address", p.Address, "result", p.Status, "reason", p.Reason, "setting", p.Setting)
+	}
+	for _, f := range checked.Listeners {
+		log.Warn("a listener may be unreachable", "reason", f.Sentence, "advice", f.Advice)
+	}
+}
+
+func printCheckDetails(env *cli.Env, checked broker.CheckResult) {
+	for _, gap := range checked.Gaps {
+		_, _ = fmt.Fprintf(env.Stdout, "not checked: %s: %s\n", gap.What, gap.Why)
+	}
+	for _, p := range checked.Peers {
+		if p.Status != peercheck.Rejected { // the error lists those
+			_, _ = fmt.Fprintf(env.Stdout, "%s: %s\n", p.Status, p)
+		}
+	}
+	for _, f := range checked.Listeners {
+		_, _ = fmt.Fprintln(env.Stdout, "warning:", f.Sentence, f.Advice)
+	}
 }

@@ -10,8 +10,10 @@ import (
 	"tidemark/internal/broker/access"
 	"tidemark/internal/broker/dryrun"
 	"tidemark/internal/broker/peercheck"
+	"tidemark/internal/broker/tiers"
 	"tidemark/internal/coordinators/share/deadletter"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/observe/why"
 )
 
 const (
@@ -30,6 +32,8 @@ type CheckResult struct {
 	Holder string
 	Gaps   []dryrun.SkippedCheck
 	Peers  []peercheck.Result
+	// Listeners holds the probable mistakes in the addresses that the node would advertise.
+	Listeners []*why.Finding
 }
 
 // Check returns the error that [Start] would return, and logs the same warnings. It writes no file, takes no lock,
@@ -51,7 +55,8 @@ func Check(ctx context.Context, o Options) (CheckResult, error) {
 		if localChecksPassed(err) || run.LockHolder() == "" || pass == checkAttempts ||
 			!await.Sleep(ctx, checkBackoff<<(pass-1)) {
 			release()
-			return CheckResult{Holder: run.LockHolder(), Gaps: run.SkippedChecks(), Peers: p.checkedPeers}, err
+			return CheckResult{Holder: run.LockHolder(), Gaps: run.SkippedChecks(), Peers: p.checkedPeers,
+				Listeners: p.listenerFindings}, err
 		}
 	}
 }
@@ -90,6 +95,7 @@ func dryRunService(ctx context.Context, b *baseNode, dirs *disks, image *metadat
 	}
 	b.fds.WarnOfLimit(len(partitions))
 	if b.tiers != nil {
+		b.tiers.DryRunTasks(tiers.TaskOptions{Logs: dirs.Logs(), MetadataDir: dirs.MetadataDir().Path}, image)
 		b.dry.Skip("whether remote storage has the remote segments",
 			"tidemark log verify checks that, with this --config and the log directories")
 	}

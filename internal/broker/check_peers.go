@@ -14,7 +14,9 @@ import (
 	"tidemark/internal/broker/peercheck"
 	"tidemark/internal/broker/tiers"
 	"tidemark/internal/cluster/metadata/quorum"
+	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/observe/why"
 	"tidemark/vfs"
 )
 
@@ -35,8 +37,18 @@ func (b *baseNode) checkPeers(ctx context.Context, o peercheck.Options, checked 
 		own := b.settings.Static().Controller()
 		return listeners.IsController(own, address) || listeners.MayBeController(ctx, b.opts.Network, own, address)
 	}
-	b.checkedPeers, err = peercheck.Run(ctx, o)
+	b.checkedPeers, err = peercheck.Run(ctx, &o)
+	b.checkListeners(ctx, o.Image, o.UpToDate && b.config().Member.Membership != config.Standby)
 	return cmp.Or(ctx.Err(), err, checked)
+}
+
+// checkListeners applies the rules of "tidemark why" to the addresses that the node would advertise.
+func (b *baseNode) checkListeners(ctx context.Context, image *metadata.Image, compareWithPeers bool) {
+	c := why.Candidate{ID: b.config().NodeID, Image: image, CompareWithPeers: compareWithPeers,
+		Endpoints: b.listeners.Clients().Endpoints(), ControllerEndpoints: b.listeners.ControllerEndpoints(),
+		Sockets: b.listeners.All().Sockets(), VoterEndpoint: b.listeners.VoterEndpoint(),
+		ListensAt: func(listener, host string) bool { return b.listeners.ListensAt(ctx, listener, host) }}
+	b.listenerFindings = c.CheckListeners()
 }
 
 // peerOptions must be called before the directories are claimed, which gives an unformatted node a random cluster id.

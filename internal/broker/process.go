@@ -17,6 +17,7 @@ import (
 	"tidemark/internal/broker/peercheck"
 	"tidemark/internal/broker/settings"
 	"tidemark/internal/config"
+	"tidemark/internal/observe/why"
 	"tidemark/vfs"
 )
 
@@ -36,6 +37,7 @@ type process struct {
 	dry               *dryrun.Run
 	controllerTimeout time.Duration // passed to lifecycle.Controllers
 	checkedPeers      []peercheck.Result
+	listenerFindings  []*why.Finding // set by a dry run
 
 	stops shutdownPlan
 	ready atomic.Bool // startup has ended and shutdown has not begun

@@ -117,7 +117,11 @@ func (r *singleRole) dryRun(ctx context.Context, checked error) error {
 	if checked != nil {
 		return checked
 	}
-	return dryRunService(ctx, r.baseNode, r.dirs, r.own.expected)
+	err := dryRunService(ctx, r.baseNode, r.dirs, r.own.expected)
+	if localChecksPassed(err) {
+		r.checkListeners(ctx, r.own.expected, false)
+	}
+	return err
 }
 
 func (r *singleRole) adminPort() *admin.Port { return r.port }

@@ -1,8 +1,6 @@
 package broker
 
 import (
-	"net"
-	"net/netip"
 	"runtime/debug"
 	"time"
 
@@ -71,17 +69,12 @@ func (s *brokerService) listenerState() survey.ListenerState {
 
 func (s *brokerService) setup() survey.Setup {
 	c := s.base.config()
-	setup := survey.Setup{Sockets: map[string]netip.AddrPort{}, InternalReplicas: map[string]int{
+	setup := survey.Setup{Sockets: s.base.listeners.All().Sockets(), InternalReplicas: map[string]int{
 		kafka.OffsetsTopic:      int(c.OffsetsTopic.ReplicationFactor),
 		kafka.TransactionsTopic: int(c.TransactionTopic.ReplicationFactor),
 		kafka.ShareStateTopic:   int(c.ShareStateTopic.ReplicationFactor)}}
 	setup.ControllerEndpoints = s.base.listeners.ControllerEndpoints()
 	setup.DeadLetters = new(s.base.settings.Node().DeadLetterTopics())
-	for _, l := range s.base.listeners.All() {
-		if socket, ok := l.Net.Addr().(*net.TCPAddr); ok {
-			setup.Sockets[l.Name] = socket.AddrPort()
-		}
-	}
 	return setup
 }
 

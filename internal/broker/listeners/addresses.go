@@ -68,6 +68,39 @@ func (s *Set) ControllerEndpoints() (out []metadata.Endpoint) {
 	return out
 }
 
+// VoterEndpoint returns the address at which the other nodes expect this controller. It is zero without an open
+// controller listener.
+func (s *Set) VoterEndpoint() metadata.Endpoint {
+	c := s.config()
+	i := slices.IndexFunc(s.controller, func(l *Listener) bool { return l.Name == c.ControllerListenerNames[0] })
+	if i < 0 {
+		return metadata.Endpoint{}
+	}
+	e := s.controller[i].Advertised
+	for _, v := range c.QuorumVoters {
+		if v.ID == c.NodeID {
+			e.Host, e.Port = v.Host, uint16(v.Port)
+		}
+	}
+	return e
+}
+
+// ListensAt reports whether a host resolves to an IP address on which an open listener accepts connections.
+func (s *Set) ListensAt(ctx context.Context, listener, host string) bool {
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
+	defer cancel()
+	resolved, _ := s.opts.Network.LookupIP(ctx, host) // a name may be known only to the clients
+	if bound := s.All().Sockets()[listener].Addr(); !bound.IsUnspecified() {
+		return slices.ContainsFunc(resolved, func(ip netip.Addr) bool { return ip.Unmap() == bound })
+	}
+	// In a container, a loopback address that clients use belongs to the host, and so may be mapped.
+	if !slices.Contains(s.config().ControllerListenerNames, listener) {
+		resolved = slices.DeleteFunc(slices.Clone(resolved), netip.Addr.IsLoopback)
+	}
+	interfaces, _ := net.InterfaceAddrs()
+	return allLocal(resolved, interfaces)
+}
+
 // IsController reports whether the configs alone show that an address leads to a listener of the controller.
 func IsController(own config.Controller, address string) bool {
 	return slices.ContainsFunc(slices.Concat(own.Listeners, own.Advertised), isReachedAt(address))

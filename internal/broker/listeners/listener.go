@@ -1,9 +1,11 @@
 package listeners
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 
 	"tidemark/internal/base/network"
 	"tidemark/internal/config"
@@ -45,6 +47,21 @@ func (g Group) Addresses() []string {
 		out[i] = l.Net.Addr().String()
 	}
 	return out
+}
+
+// Sockets returns the bound address of each open listener. In a dry run, a listener with port 0 has none.
+func (g Group) Sockets() map[string]netip.AddrPort {
+	sockets := map[string]netip.AddrPort{}
+	for _, l := range g {
+		if l.Net == nil {
+			continue
+		}
+		if socket, ok := l.Net.Addr().(*net.TCPAddr); ok && socket.Port != 0 {
+			at := socket.AddrPort()
+			sockets[l.Name] = netip.AddrPortFrom(cmp.Or(at.Addr().Unmap(), netip.IPv6Unspecified()), at.Port())
+		}
+	}
+	return sockets
 }
 
 // Duplicate duplicates the descriptors of the open sockets, so that a server can close them while the ports stay open.

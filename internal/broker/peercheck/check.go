@@ -86,13 +86,14 @@ type checker struct {
 }
 
 // Run tries the controllers, the brokers, and then the node's own listeners. If any result is Rejected, the error
-// wraps ErrRejected and lists the reasons.
-func Run(ctx context.Context, o Options) (results []Result, err error) {
-	c := &checker{Options: o, self: o.Config.Broker().NodeID}
+// wraps ErrRejected and lists the reasons. If Run fetches the metadata, it updates o.Image and o.UpToDate.
+func Run(ctx context.Context, o *Options) (results []Result, err error) {
+	c := &checker{Options: *o, self: o.Config.Broker().NodeID}
 	var controllers, brokers []probe
 	if o.ControllerDialer != nil {
 		controllers = c.probeAll(ctx, c.controllerTargets())
 		c.refreshImage(ctx, controllers)
+		o.Image, o.UpToDate = c.Image, c.UpToDate
 	}
 	if o.BrokerDialer != nil {
 		brokers = c.probeAll(ctx, c.brokerTargets())

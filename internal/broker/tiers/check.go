@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tidemark/internal/broker/settings"
+	"tidemark/internal/cluster/tiered/tiering"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/tier"
@@ -27,6 +28,13 @@ const (
 	withoutCheck = "if the log directories are not from a backup and no other cluster uses the bucket, set " +
 		config.RemoteRecoveryKey + "=" + config.RecoveryLocal
 )
+
+// DryRunTasks logs the warnings of [Storage.StartTasks]. It uses only l.Logs and l.MetadataDir.
+func (s *Storage) DryRunTasks(l TaskOptions, image *metadata.Image) {
+	tiering.WarnOfCopy(tiering.Options{Recovery: s.recovery(l.MetadataDir), DiskIdentity: s.diskIdentity(l),
+		LastShutdown: s.lastShutdown, OnlyBroker: hasOneBroker(image), FS: s.fs, Dir: l.MetadataDir, Clock: time.Now,
+		Logger: s.log})
+}
 
 // CheckBucket sends the request with which a broker begins to compare a tiered topic with the bucket. It returns
 // [ErrCannotList] if that is denied, and logs a warning for an outage.

@@ -35,6 +35,10 @@ func (s *Storage) recovery(metadataDir string) string {
 	return mode
 }
 
+func hasOneBroker(image *metadata.Image) bool {
+	return image == nil || len(slices.Collect(image.Brokers())) <= 1
+}
+
 // diskIdentity returns a fingerprint that changes when the directories are copied. It consists of the inode number and
 // ctime of each meta.properties file.
 func (s *Storage) diskIdentity(l TaskOptions) string {

@@ -173,7 +173,7 @@ func (s *Storage) StartTasks(l TaskOptions) error {
 			return quorum.Ask[controller.AlterPartitionResult](ctx, l.Controller, c, auth.Anonymous)
 		},
 		Confirmed: l.InSession, LastShutdown: s.lastShutdown,
-		OnlyBroker: image == nil || len(slices.Collect(image.Brokers())) <= 1,
+		OnlyBroker: hasOneBroker(image),
 		FS:         s.fs, Dir: l.MetadataDir, Clock: time.Now, Logger: s.log})
 	if err != nil {
 		return fmt.Errorf("tiered storage: %w", err)

@@ -26,6 +26,8 @@ type node struct {
 	*survey.Node
 	replicas      int // replica count over all topics
 	largestFactor int // the highest replication factor among those replicas
+	// unmapped holds the listeners whose advertised host leads straight to the node. Only a [Candidate] has it.
+	unmapped map[string]bool
 	// duplicateID is set if this is the local process and another process already owns its node id and partitions.
 	duplicateID bool
 	absent      impact // partitions affected because the broker or one of its disks is out of service

@@ -73,8 +73,9 @@ func advertisedController(cs *clusterState, n *node, e metadata.Endpoint) *Findi
 			if mapped || !sameAddress && (owner != n || c.Port != e.Port && n.portOwner(e) != c.Name) {
 				continue
 			}
-			one := newFinding(warnIf(sameAddress), "Broker %d advertises %s for listener %s, but that port belongs to the "+
-				"controller listener %s of node %d. Without a port mapping, clients can neither produce nor consume there.",
+			one := newFinding(warnIf(sameAddress || n.unmapped[e.Name]),
+				"Broker %d advertises %s for listener %s, but that port belongs to the "+
+					"controller listener %s of node %d. Without a port mapping, clients can neither produce nor consume there.",
 				n.ID, e.Address(), e.Name, c.Name, owner.ID).forNodes(n.ID)
 			if one.prominent = true; slices.ContainsFunc(owner.ControllerIncidents,
 				func(in incident.Incident) bool { return needsBroker(&in) && cs.ongoing(&in) }) {

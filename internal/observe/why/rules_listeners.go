@@ -105,7 +105,9 @@ func portOfOtherListener(cs *clusterState, n *node, e metadata.Endpoint) *Findin
 	owner := n.portOwner(e)
 	other, _ := n.endpoint(owner)
 	socket := n.Sockets[owner].Addr().Unmap()
-	certain := other.Address() == e.Address() || socket.String() == e.Host || socket.IsLoopback() && e.Host == "localhost"
+	swapped := other.Port == n.Sockets[e.Name].Port() && !n.hasClients(e.Name)
+	certain := other.Address() == e.Address() || swapped || n.unmapped[e.Name] || socket.String() == e.Host ||
+		socket.IsLoopback() && e.Host == "localhost"
 	// advertisedController covers the controller listeners.
 	ofController := slices.ContainsFunc(cs.controllerEndpoints(n),
 		func(c metadata.Endpoint) bool { return c.Name == owner })

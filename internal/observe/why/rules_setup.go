@@ -1,6 +1,7 @@
 package why
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -60,13 +61,13 @@ func internalTopics(cs *clusterState, add func(*Finding)) {
 // advertisedAddress reports an advertised port that differs from the bound one. It checks only addresses on the
 // broker's own machine. The finding is a note for a wildcard socket, which may be behind a container's port mapping,
 // and for a broker that has already served clients.
-func advertisedAddress(cs *clusterState, n *node) *Finding {
+func advertisedAddress(cs *clusterState, n *node) (note *Finding) {
 	if n.Broker == nil || cs.readOnly {
 		return nil
 	}
 	for _, e := range n.Broker.Endpoints {
 		socket, known := n.Sockets[e.Name]
-		local := config.Listener{Host: e.Host}.IsLocal() || e.Host == socket.Addr().Unmap().String()
+		local := config.Listener{Host: e.Host}.IsLocal() || e.Host == socket.Addr().Unmap().String() || n.unmapped[e.Name]
 		if !known || !local || socket.Port() == e.Port || n.portOwner(e) != "" || advertisedController(cs, n, e) != nil {
 			continue
 		}
@@ -75,10 +76,15 @@ func advertisedAddress(cs *clusterState, n *node) *Finding {
 		if bound.Addr().IsUnspecified() {
 			listens = fmt.Sprintf("port %d", bound.Port())
 		}
-		return newFinding(warnIf(!n.Served && !bound.Addr().IsUnspecified()), "Broker %d tells the clients of listener %s "+
+		mayWork := n.Served || bound.Addr().IsUnspecified() && !n.unmapped[e.Name]
+		one := newFinding(warnIf(!mayWork), "Broker %d tells the clients of listener %s "+
 			"to connect to %s, but listens on %s. Unless a proxy or a port mapping leads there, they can list topics, but "+
 			"neither produce nor consume.", n.ID, e.Name, e.Address(), listens).
 			advise("Set advertised.listeners to the address at which clients reach the broker, and restart it.").forCluster()
+		if !mayWork {
+			return one
+		}
+		note = cmp.Or(note, one)
 	}
-	return nil
+	return note
 }

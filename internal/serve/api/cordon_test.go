@@ -62,7 +62,8 @@ func TestControllerChecksCordons(t *testing.T) {
 	} {
 		for _, incremental := range []bool{false, true} {
 			s := newTestController(t)
-			s.bootstrap = []metadata.Record{{Body: &metadata.FeatureLevelRecord{Name: "metadata.version", FeatureLevel: c.level}}}
+			s.bootstrap = []metadata.Record{{Body: &metadata.FeatureLevelRecord{Name: "metadata.version",
+				FeatureLevel: c.level}}}
 			if c.stored != "" {
 				s.bootstrap = append(s.bootstrap, metadata.Record{Body: &metadata.ConfigRecord{
 					ResourceType: cordonedBroker.Type, ResourceName: cordonedBroker.Name, Name: cordonKey, Value: &c.stored}})

@@ -89,10 +89,17 @@ func (s *checkMarker) open(o *Options) {
 		s.content.WrittenMs, s.content.Shared = 0, found.Shared || o.LastShutdown.Unclean && o.OnlyBroker
 	}
 	s.content.Shared = s.content.Shared && !o.takesOver()
+	if s.content.Shared && o.Recovery != config.RecoveryRehearse {
+		o.Logger.Warn("this broker will delete no remote segments, because a node with a copy of its log directories may " +
+			"still be running. If no other cluster uses the bucket, " + restartWith(config.RecoveryLocal))
+	}
 	if s.content.Shared != found.Shared || s.content.WrittenMs != found.WrittenMs {
 		s.write()
 	}
 }
+
+// WarnOfCopy logs the warnings of [Manager.Start] about copied log directories. It may write to o.FS.
+func WarnOfCopy(o Options) { new(checkMarker).open(&o) }
 
 // sameFiles reports whether two disk identities have an inode number or a change time in common. They do after a chown,
 // or after a log directory was added, but not after a copy.
