@@ -6,11 +6,12 @@ PART      ?= $(PARTS)
 TESTFLAGS ?=
 FUZZTIME  ?= 30s
 SAMPLE    ?= 50
+SOAKTIME  ?= 1h
 CLUSTER   := Kafka|Tidemark|mixed
 
 SUITES := quick unit sim compat process smoke race
 VERSION_PARTS := versions-early versions-3 versions-4
-PARTS  := live newest interop clusters faults day power $(VERSION_PARTS) packages builds fuzz seeds overlaps models \
+PARTS  := live newest interop clusters faults day soak power $(VERSION_PARTS) packages builds fuzz seeds overlaps models \
   histories mutants race
 .PHONY: $(addprefix suite-,$(SUITES)) $(addprefix part-,$(PARTS))
 
@@ -105,6 +106,9 @@ part-faults:
 part-day:
 	$(GO) test -tags oracle -count=1 -v -timeout 1h ./test/interop/cluster -run '^TestOrdinaryDay$$/($(CLUSTER))' \
 	  $(TESTFLAGS)
+
+part-soak:
+	$(GO) test -tags oracle -count=1 -v -timeout 0 ./test/soak -soak-duration $(SOAKTIME) $(TESTFLAGS)
 
 # The test enters a private network namespace, in which it could not download the modules of the binary.
 part-power:
