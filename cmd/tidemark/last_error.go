@@ -22,7 +22,7 @@ func exitStatus(env *cli.Env, err error) int {
 	case errors.As(err, &exit):
 		return exit.Code
 	}
-	fmt.Fprintln(env.Stderr, "tidemark:", err)
+	fmt.Fprintln(logformat.ErrorWriter(env.Stderr), "tidemark:", err)
 	return 1
 }
 

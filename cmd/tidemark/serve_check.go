@@ -10,6 +10,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/connectcheck"
+	"tidemark/cmd/internal/logformat"
 	"tidemark/internal/broker"
 	"tidemark/internal/broker/lifecycle"
 	"tidemark/internal/broker/peercheck"
@@ -72,7 +73,7 @@ func reportCheck(env *cli.Env, o serveOptions, checked broker.CheckResult, start
 	} else {
 		printCheckDetails(env, checked)
 		if startErr != nil {
-			_, _ = fmt.Fprintln(env.Stderr, "tidemark:", startErr)
+			_, _ = fmt.Fprintln(logformat.ErrorWriter(env.Stderr), "tidemark:", startErr)
 		}
 		_, _ = fmt.Fprintln(env.Stdout, verdict)
 	}

@@ -17,6 +17,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/container"
+	"tidemark/cmd/internal/logformat"
 	"tidemark/internal/broker"
 	"tidemark/internal/config"
 	"tidemark/internal/config/provider"
@@ -82,8 +83,9 @@ func serverStart(ctx context.Context, env *cli.Env, args []string) int {
 
 // logFatal writes to standard output, because a Kafka server logs there.
 func logFatal(env *cli.Env, when string, f *cli.Failure) {
-	cli.Log(env.Stdout, env.Now(), "ERROR", "kafka.Kafka$", "Exiting Kafka due to fatal exception"+when)
-	fmt.Fprint(env.Stdout, f.Trace())
+	out := logformat.ErrorWriter(env.Stdout)
+	cli.Log(out, env.Now(), "ERROR", "kafka.Kafka$", "Exiting Kafka due to fatal exception"+when)
+	fmt.Fprint(out, f.Trace())
 }
 
 // loadServer returns the settings that a command line asks for.

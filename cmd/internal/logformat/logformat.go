@@ -39,11 +39,19 @@ func (f Format) Check() error {
 
 // Logger returns a logger that writes messages at or above level.
 func (f Format) Logger(w io.Writer, level slog.Level) *slog.Logger {
+	if isJournal(w) {
+		journal := &journalWriter{out: w}
+		return slog.New(journalHandler{f.handler(journal, level), journal})
+	}
+	return slog.New(f.handler(w, level))
+}
+
+func (f Format) handler(w io.Writer, level slog.Level) slog.Handler {
 	if f.IsJSON() {
 		w = &printable.Writer{Out: w} // the JSON handler leaves C1 and bidirectional controls unescaped
-		return slog.New(slog.NewJSONHandler(w, &slog.HandlerOptions{Level: level, ReplaceAttr: asInText}))
+		return slog.NewJSONHandler(w, &slog.HandlerOptions{Level: level, ReplaceAttr: asInText})
 	}
-	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: level}))
+	return slog.NewTextHandler(w, &slog.HandlerOptions{Level: level})
 }
 
 // asInText formats a value as the text handler would, unless JSON has a type for it. By default, slog writes a duration
