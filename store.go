@@ -195,7 +195,7 @@ func (s *Store) Partitions() ([]Partition, error) {
 			out = append(out, Partition{tp.Topic, tp.Partition})
 		}
 	} else {
-		entries, err := s.fs.ReadDir(s.dir)
+		entries, err := layout.ReadDir(s.fs, s.dir)
 		if err != nil {
 			return nil, err
 		}
@@ -221,7 +221,7 @@ func parsePartition(partitionDir string) (Partition, bool) {
 // Create creates the log of a partition, or returns the existing log.
 //
 // It can fail with [ErrReadOnly], [ErrClosed] or an I/O error. It also rejects a negative partition, and a topic name
-// that is invalid or reserved in Kafka.
+// that is invalid or reserved in Kafka. On a case-insensitive file system, partitions must differ in more than case.
 func (s *Store) Create(topic string, partition int32) (*Log, error) {
 	if err := s.checkOpen(); err != nil {
 		return nil, err

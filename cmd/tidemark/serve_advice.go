@@ -42,8 +42,11 @@ func startAdvice(err error, readOnly bool, dirs []string) string {
 	case errors.As(err, &locked) && locked.PID != 0:
 		return fmt.Sprintf("another broker is using this directory (process %d): stop it, or choose another --data",
 			locked.PID)
+	case errors.As(err, new(*logdir.NameError)):
+		return "move that directory elsewhere, or correct --data or log.dirs"
 	case errors.Is(err, syscall.EROFS):
-		return "the file system is read-only: choose another --data" + readOnlyAdvice(readOnly, dirs)
+		return "the file system is read-only: choose another --data or, under systemd, add the directory to " +
+			"ReadWritePaths=" + readOnlyAdvice(readOnly, dirs)
 	case errors.Is(err, fs.ErrPermission) && errors.As(err, &file):
 		return ownerAdvice(file.Path) + readOnlyAdvice(readOnly, dirs)
 	case errors.As(err, &setting) && setting.Key == config.InterBrokerListenerKey:
@@ -87,9 +90,9 @@ func ownerAdvice(path string) string {
 // readOnlyAdvice offers --read-only if there is something that it could serve.
 func readOnlyAdvice(readOnly bool, dirs []string) string {
 	if readOnly || slices.ContainsFunc(dirs, func(dir string) bool {
-		entries, err := vfs.OS().ReadDir(dir)
+		entries, err := layout.ReadDir(vfs.OS(), dir)
 		return err != nil || !layout.IsLogDir(entries) || slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
-			return e.Name() != "lost+found" && unix.Access(filepath.Join(dir, e.Name()), unix.R_OK) != nil
+			return unix.Access(filepath.Join(dir, e.Name()), unix.R_OK) != nil
 		})
 	}) {
 		return ""

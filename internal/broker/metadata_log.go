@@ -85,6 +85,7 @@ func quorumOptions(b *baseNode, dirs *disks) (quorum.Options, error) {
 	if err != nil {
 		return quorum.Options{}, err
 	}
+	decides.IgnoresCase = dirs.Logs().IgnoresCase()
 	var others []string
 	for _, d := range dirs.Logs().Directories() {
 		if d.Err == nil && d.Path != home.Path {

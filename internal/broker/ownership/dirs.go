@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"path/filepath"
 
-	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/logdir"
 	"tidemark/vfs"
 )
@@ -42,28 +41,12 @@ type Dirs struct {
 	claimed      bool             // Claim has begun
 }
 
-// rejectUnfinished is needed because a dedicated controller and a read-only broker ignore unknown directories.
-func (o Options) rejectUnfinished(dirs ...string) error {
-	for _, dir := range dirs {
-		entries, _ := o.Storage.FS.ReadDir(dir) // logdir.Open handles a missing or unreadable directory
-		for _, e := range entries {
-			if err := layout.CheckFinished(dir, e.Name()); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
 // Open locks log.dirs and metadata.log.dir, and reads their identity. After an error it holds nothing and has left
 // nothing behind.
 //
 // The error wraps vfs.ErrLocked if another process holds a directory, and is a *RefusedError if the directories are not
 // those of one node.
 func Open(opts Options) (*Dirs, error) {
-	if err := opts.rejectUnfinished(opts.MetadataDir); err != nil {
-		return nil, err
-	}
 	ds, err := open(opts)
 	if foreign, ok := errors.AsType[*logdir.IdentityError](err); ok {
 		return nil, &RefusedError{Reason: foreign.Error(), Dirs: foreign.Together, Cause: err}
@@ -84,9 +67,6 @@ const noEpoch = -1
 
 // OpenReadOnly opens the directories in opts.Storage.ReadOnly, whoever owns them. They are not claimed.
 func OpenReadOnly(opts Options) (*Dirs, error) {
-	if err := opts.rejectUnfinished(opts.Storage.Dirs...); err != nil {
-		return nil, err
-	}
 	return open(opts)
 }
 

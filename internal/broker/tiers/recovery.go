@@ -119,7 +119,8 @@ func copiedSince(fsys vfs.FS, dir string, shutdown time.Time) bool {
 	copied := changedAfter(layout.MetaPropertiesFile, shutdown.Add(-minUptime))
 	err := vfs.EachEntry(fsys, dir, func(e fs.DirEntry) error {
 		// The metadata log may be closed after the marker is written.
-		copied = copied || e.IsDir() && e.Name() != layout.MetadataDir && changedAfter(e.Name(), shutdown)
+		copied = copied || e.IsDir() && e.Name() != layout.MetadataDir && !layout.IsForeign(fsys, dir, e.Name()) &&
+			changedAfter(e.Name(), shutdown)
 		return nil
 	})
 	return copied || err != nil

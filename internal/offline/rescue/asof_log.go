@@ -81,7 +81,7 @@ func (c *logCopy) copyFiles(l *storedLog) error {
 	if err != nil {
 		return err
 	}
-	if err := l.runner.FS.MkdirAll(c.to.path, 0o755); err != nil {
+	if err := l.runner.makePartitionDir(c.to.path); err != nil {
 		return err
 	}
 	for _, e := range entries {

@@ -126,7 +126,7 @@ func (r *backupRestore) writeLog(t *backupTopic, l *backupLog) (err error) {
 		return err
 	}
 	o.Config.Preallocate, o.Config.FlushMessages = false, math.MaxInt64 // an interrupted restore starts again
-	if err := r.FS.MkdirAll(to.path, 0o755); err != nil {
+	if err := r.makePartitionDir(to.path); err != nil {
 		return err
 	}
 	return withLog(o, func(log *commitlog.Log) error {

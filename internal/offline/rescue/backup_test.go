@@ -264,8 +264,7 @@ func TestRestoreFromBackupRefusals(t *testing.T) {
 	d.fillOrders(t)
 	all, b := disk{fs: d.fs, dirs: []string{"/"}}, d.backUp(t)
 	check(t, d.fs.MkdirAll("/disk/lost+found/#12", 0o700))
-	for to, text := range map[string]string{"/a": "not empty", "/a.backup/x": "overlap", "/": "overlap",
-		"/disk": "lost+found is not empty"} {
+	for to, text := range map[string]string{"/a": "not empty", "/a.backup/x": "overlap", "/": "overlap"} {
 		b.To = to
 		all.refuses(t, fromBackup(b), text)
 	}
@@ -286,9 +285,11 @@ func TestRestoreFromBackupRefusals(t *testing.T) {
 	b.TimeMs = new(int64(1))
 	all.refuses(t, fromBackup(b), "later than --time")
 
-	check(t, d.fs.Remove("/disk/lost+found/#12"))
+	check(t, d.fs.MkdirAll("/disk/.Trash-1000/files", 0o700))
 	b.TimeMs, b.To = &beforeSecond, "/disk"
 	d.restored(t, b).view(t)
+	_, err = d.fs.Stat("/disk/lost+found/#12")
+	check(t, err)
 }
 
 func TestInterruptedRestoreFromBackup(t *testing.T) {

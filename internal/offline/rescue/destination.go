@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"slices"
 	"strconv"
 
 	"tidemark/internal/offline/owner"
@@ -52,19 +51,9 @@ func (c *destination) prepare() error {
 		}
 		c.target[d] = to
 	}
-	entries, err := c.FS.ReadDir(c.root)
+	entries, err := layout.ReadDir(c.FS, c.root)
 	if rawlog.IgnoreAbsent(err) != nil {
 		return err
-	}
-	if i := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return e.Name() == "lost+found" && e.IsDir() }); i >= 0 {
-		// Only root can list it. For other users, the removal fails unless it is empty.
-		dir := filepath.Join(c.root, entries[i].Name())
-		if files, _ := c.FS.ReadDir(dir); len(files) > 0 {
-			return fmt.Errorf("%s is not empty: move it elsewhere, because brokers do not start with it", dir)
-		}
-		entries = slices.Delete(entries, i, i+1)
-		c.add(step{file: dir, what: "remove the empty directory, because brokers do not start with it",
-			do: func() error { return c.FS.Remove(dir) }})
 	}
 	what := "create the directory"
 	if c.isUnfinished() {

@@ -36,7 +36,7 @@ const recordsPerBatch = 100
 // createMetadata writes the metadata log of a new node.
 func (p *planRunner) createMetadata(home *logDir, records []metadata.Record) error {
 	f := home.metadataDir()
-	if err := p.FS.MkdirAll(f.path, 0o755); err != nil {
+	if err := p.makePartitionDir(f.path); err != nil {
 		return err
 	}
 	return p.changeLog(f, nil, 0, func(log *commitlog.Log) error {

@@ -141,7 +141,7 @@ func (n *node) addDirectory(fsys vfs.FS, path string, identify func(vfs.FS, stri
 }
 
 func (n *node) addPartitionDirs(fsys vfs.FS, d *logDir) error {
-	entries, err := fsys.ReadDir(d.path)
+	entries, err := layout.ReadDir(fsys, d.path)
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ func remoteMetadataTopicRecords(id kafka.UUID, m config.RemoteMetadataTopic, d *
 // appendRemoteMetadata appends records to a partition of the remote log metadata topic, and notes its new checkpoints
 // in memory. It creates the directory if that is missing.
 func (p *planRunner) appendRemoteMetadata(f *partitionDir, epoch int32, records []state.Record) error {
-	if err := p.FS.MkdirAll(f.path, 0o755); err != nil {
+	if err := p.makePartitionDir(f.path); err != nil {
 		return err
 	}
 	o := p.logOptions(f, nil, f.checkpointed(checkpoint.RecoveryPointFile))

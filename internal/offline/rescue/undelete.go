@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"tidemark/internal/config"
 	"tidemark/internal/human"
@@ -222,11 +223,23 @@ func (u *undeletion) conflict(t *deletedTopic) string {
 	}
 	for _, f := range u.node.partitionDirs {
 		loaded := f.State == layout.Live || f.State == layout.Future
-		if loaded && f.Topic == t.newName && f.id != t.id && (t.replaces == nil || f.id != t.replaces.id) {
+		if loaded && u.sameName(f.Topic, t.newName) && f.id != t.id && (t.replaces == nil || f.id != t.replaces.id) {
 			return "the directory " + f.path
 		}
 	}
+	for _, other := range u.topics {
+		if other.newName != t.newName && u.sameName(other.newName, t.newName) {
+			return "the restored topic " + other.newName
+		}
+	}
 	return ""
+}
+
+// sameName reports whether two topic names may lead to the same directories.
+func (u *undeletion) sameName(a, b string) bool {
+	return a == b || strings.EqualFold(a, b) && slices.ContainsFunc(u.node.dirs, func(d *logDir) bool {
+		return layout.IgnoresCase(u.FS, d.path, layout.MetaPropertiesFile)
+	})
 }
 
 // take finds the directories of a topic and adds it to u.topics, unless some are missing.

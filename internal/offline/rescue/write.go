@@ -3,6 +3,8 @@ package rescue
 import (
 	"errors"
 	"fmt"
+	"io/fs"
+	"path/filepath"
 	"slices"
 
 	"tidemark/internal/cluster/metadata/metalog"
@@ -11,6 +13,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
 	"tidemark/record"
 )
 
@@ -51,9 +54,21 @@ func topicConfigs(image *metadata.Image, topic string) map[string]string {
 	return image.Config(metadata.TopicConfigs(topic)).Map()
 }
 
+// makePartitionDir creates a directory if needed. It fails if the path leads to the directory of another topic.
+func (p *planRunner) makePartitionDir(path string) error {
+	if _, err := p.FS.Stat(path); err != nil {
+		return p.FS.MkdirAll(path, 0o755)
+	}
+	entries, err := p.FS.ReadDir(filepath.Dir(path))
+	if err != nil || slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == filepath.Base(path) }) {
+		return err
+	}
+	return fmt.Errorf("%s collides with another topic: %w; use a case-sensitive one", path, layout.ErrCaseCollision)
+}
+
 // createEmpty creates the directory of a partition whose records are lost.
 func (p *planRunner) createEmpty(f *partitionDir) error {
-	if err := p.FS.MkdirAll(f.path, 0o755); err != nil {
+	if err := p.makePartitionDir(f.path); err != nil {
 		return err
 	}
 	if err := p.changeLog(f, nil, 0, func(*commitlog.Log) error { return nil }); err != nil {

@@ -35,7 +35,7 @@ func Resolve(fsys vfs.FS, paths []string) ([]Target, error) {
 			expanded = append(expanded, Absolute(folder))
 		}
 		found, err := resolveDir(fsys, folder)
-		if err != nil {
+		if err != nil && (len(paths) == 1 || !layout.IsSystemName(filepath.Base(folder))) { // DIR/* includes lost+found
 			return nil, err
 		}
 		out = append(out, found...)

@@ -89,14 +89,14 @@ func (s *dirState) ofNode(fsys vfs.FS) bool {
 
 const notStarted = "the broker does not start"
 
-// checkNames reports directories that are not named like a partition, because Kafka refuses to start if it finds one.
+// checkNames reports directories that are not named like a partition, because brokers refuse to start with them.
 func (c *dirCheck) checkNames() error {
-	entries, err := c.fs.ReadDir(c.target.Dir)
+	entries, err := layout.ReadDir(c.fs, c.target.Dir)
 	if err != nil {
 		return err
 	}
 	for _, e := range entries {
-		if _, ok := layout.ParsePartitionDir(e.Name()); ok || e.Name() == layout.RemoteCacheDir || e.Name() == "lost+found" {
+		if _, ok := layout.ParsePartitionDir(e.Name()); ok || e.Name() == layout.RemoteCacheDir {
 			continue
 		}
 		if directory, _ := isDir(c.fs, c.target.Dir, e); !directory {

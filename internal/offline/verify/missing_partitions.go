@@ -38,7 +38,8 @@ func takeInventory(fsys vfs.FS, dir string, s *target.Settings, past topicHistor
 	v := &inventory{dirs: make(map[kafka.TopicPartition][]layout.State), histories: past, inUse: inUse}
 	err := vfs.EachEntry(fsys, dir, func(e fs.DirEntry) error {
 		name, ok := layout.ParsePartitionDir(e.Name())
-		if directory, lost := isDir(fsys, dir, e); ok && (directory || lost != nil) {
+		directory, lost := isDir(fsys, dir, e)
+		if ok && (directory || lost != nil) && !layout.IsForeign(fsys, dir, e.Name()) {
 			tp := kafka.TopicPartition{Topic: name.Topic, Partition: name.Partition}
 			v.dirs[tp] = append(v.dirs[tp], name.State)
 		}

@@ -36,7 +36,7 @@ const (
 	LogStartOffsetFile    = "log-start-offset-checkpoint"
 	CleanerOffsetFile     = "cleaner-offset-checkpoint"
 	MetaPropertiesFile    = layout.MetaPropertiesFile
-	CleanShutdownFile     = ".kafka_cleanshutdown"
+	CleanShutdownFile     = layout.CleanShutdownFile
 	LeaderEpochFile       = layout.LeaderEpochFile       // in a partition directory
 	PartitionMetadataFile = layout.PartitionMetadataFile // in a partition directory
 )

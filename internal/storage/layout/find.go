@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// FS is the part of a file system that [FindPartitionDirs] needs.
+// FS is the part of a file system that this package needs.
 type FS interface {
 	Stat(name string) (fs.FileInfo, error)
 	ReadDir(name string) ([]fs.DirEntry, error)
@@ -30,7 +30,7 @@ func FindPartitionDirs(fsys FS, path string) ([]Location, error) {
 	if _, err := fsys.Stat(filepath.Join(path, LeaderEpochFile)); err == nil {
 		return itself, nil // avoids listing a directory with many segments
 	}
-	entries, err := fsys.ReadDir(path)
+	entries, err := ReadDir(fsys, path)
 	if err != nil {
 		return nil, err
 	}

@@ -133,6 +133,7 @@ func ParseOwnFile(name string) (base int64, suffix string, ok bool) {
 // Files with fixed names.
 const (
 	LockFile              = ".lock"                            // in a log directory; locked by a running broker
+	CleanShutdownFile     = ".kafka_cleanshutdown"             // in a log directory
 	BootstrapFile         = "bootstrap.checkpoint"             // in a log directory
 	MetaPropertiesFile    = "meta.properties"                  // in a log directory
 	RecoveryPointFile     = "recovery-point-offset-checkpoint" // in a log directory

@@ -59,11 +59,11 @@ type creation struct {
 // distinguish a partition directory that was removed from one that never existed.
 func (m *Manager) CreateAll(all []NewPartition) []CreateResult {
 	results := make([]CreateResult, len(all))
-	choose := m.chooser()
+	choose, owners := m.chooser(), m.nameOwners()
 	var begun []*creation
 	for i, n := range all {
 		c := &creation{NewPartition: n, made: &results[i]}
-		if m.assignDirectory(c, choose) {
+		if m.assignDirectory(c, choose, owners) {
 			begun = append(begun, c)
 		}
 	}
@@ -81,7 +81,7 @@ func (m *Manager) CreateAll(all []NewPartition) []CreateResult {
 }
 
 // assignDirectory chooses a partition's directory. It returns false if the log exists or cannot be created.
-func (m *Manager) assignDirectory(c *creation, choose func() *directory) bool {
+func (m *Manager) assignDirectory(c *creation, choose func() *directory, owners nameOwners) bool {
 	if m.isClosed() {
 		c.made.Err = ErrNoDirectory
 		return false
@@ -97,6 +97,9 @@ func (m *Manager) assignDirectory(c *creation, choose func() *directory) bool {
 	}
 	if c.dir == nil {
 		c.made.Err = ErrNoDirectory
+		return false
+	}
+	if c.made.Err = m.claimName(owners, c.dir, c.Partition); c.made.Err != nil {
 		return false
 	}
 	c.path = filepath.Join(c.dir.path, c.Partition.String())

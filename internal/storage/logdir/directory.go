@@ -32,6 +32,7 @@ type directory struct {
 	device      uint64    // device number of the file system; 0 if unknown
 	meta        checkpoint.MetaProperties
 	formatted   bool
+	ignoresCase bool
 	indexBuilds indexBuilds
 	identityErr error // set if meta.properties is missing or invalid in a directory with data; see Manager.RestoreID
 	failure     error // guarded by Manager.mu; why the directory is offline
@@ -109,6 +110,7 @@ func (m *Manager) openDirectory(path string, readOnly bool) (*directory, error) 
 		d.made = []string{lockFile}
 	}
 	if !readOnly {
+		d.ignoresCase = layout.IgnoresCase(fsys, path, layout.LockFile)
 		if d.whole, err = vfs.OpenWhole(fsys, path); err != nil {
 			return nil, errors.Join(fmt.Errorf("open file system of log directory: %w", err), d.abort())
 		}

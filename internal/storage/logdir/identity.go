@@ -86,7 +86,7 @@ func identityOf(dirs []*directory) (m checkpoint.MetaProperties, found bool) {
 
 // isUsed reports whether a directory holds a partition or the metadata log.
 func (d *directory) isUsed() bool {
-	entries, err := d.fs.ReadDir(d.path)
+	entries, err := layout.ReadDir(d.fs, d.path)
 	return err == nil && slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
 		_, state, ok := parsePartitionDir(e.Name())
 		return ok && state == layout.Live && e.IsDir()

@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/cleaner"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/scrub"
 	"tidemark/vfs"
 )
@@ -86,6 +87,9 @@ type OfflineError struct {
 
 // Error returns Kafka's text, followed by the cause.
 func (e *OfflineError) Error() string {
+	if errors.Is(e.Cause, layout.ErrCaseCollision) { // only the partition is offline
+		return fmt.Sprintf("log directory %s: %v", e.Dir, e.Cause)
+	}
 	return fmt.Sprintf("The log dir %s is already offline due to a previous IO exception: %v", e.Dir, e.Cause)
 }
 

@@ -311,9 +311,9 @@ func TestUnassignedPartitionIsMarkedStrayNotRemoved(t *testing.T) {
 	t.Errorf("no stray folder in %v", entries)
 }
 
-func TestForeignDirStopsLoading(t *testing.T) {
+func TestUnknownDirStopsLoading(t *testing.T) {
 	fsys := vfs.NewMem()
-	if err := fsys.MkdirAll("/data/lost+found", 0o755); err != nil {
+	if err := fsys.MkdirAll("/data/photos", 0o755); err != nil {
 		t.Fatal(err)
 	}
 	s, err := Open(testOptions(fsys, &byHand{}, "/data"))
@@ -322,8 +322,8 @@ func TestForeignDirStopsLoading(t *testing.T) {
 	}
 	err = s.Load(context.Background(), nil)
 	var name *NameError
-	if !errors.As(err, &name) || name.Name != "lost+found" {
-		t.Errorf("got %v, want *NameError for lost+found", err)
+	if !errors.As(err, &name) || name.Name != "photos" {
+		t.Errorf("got %v, want *NameError for photos", err)
 	}
 }
 

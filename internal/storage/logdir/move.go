@@ -179,6 +179,9 @@ func (m *Manager) beginMove(tp kafka.TopicPartition, original *entry, target *di
 	if m.mayBeRecordedIn(tp, original, target) {
 		return &OfflineError{Dir: target.path, Cause: errors.New("the metadata still places the partition there")}
 	}
+	if err := m.claimName(m.nameOwners(), target, tp); err != nil {
+		return err
+	}
 	if err := m.setSpareFuturesStray(tp); err != nil {
 		return err
 	}

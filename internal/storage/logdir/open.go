@@ -11,6 +11,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
 
@@ -25,6 +26,9 @@ import (
 func Open(o Options) (*Manager, error) {
 	if len(o.Dirs) == 0 {
 		return nil, errors.New("open log directories: none given")
+	}
+	if err := rejectUnfinished(o.FS, o.Dirs); err != nil {
+		return nil, err
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -41,6 +45,19 @@ func Open(o Options) (*Manager, error) {
 		return nil, errors.Join(err, s.Abort())
 	}
 	return s, nil
+}
+
+// rejectUnfinished fails if a restore or copy into one of the directories has not finished.
+func rejectUnfinished(fsys vfs.FS, dirs []string) error {
+	for _, dir := range dirs {
+		entries, _ := fsys.ReadDir(dir) // later steps handle a missing or unreadable directory
+		for _, e := range entries {
+			if err := layout.CheckFinished(dir, e.Name()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // Abort replaces Close if startup fails before [Manager.Format]. It removes the lock files and directories that Open

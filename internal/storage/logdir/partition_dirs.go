@@ -128,7 +128,7 @@ func (m *Manager) listReadOnly() (partitionDirs []foundDir) {
 }
 
 func (m *Manager) listDirectory(d *directory) ([]foundDir, error) {
-	entries, err := d.fs.ReadDir(d.path)
+	entries, err := layout.ReadDir(d.fs, d.path)
 	if err != nil {
 		m.fail(d, fmt.Errorf("list log directory: %w", err))
 		return nil, nil
@@ -167,7 +167,7 @@ func (m *Manager) PartitionDirs() ([]PartitionLocation, error) {
 		if m.failed(d) {
 			continue
 		}
-		entries, err := d.fs.ReadDir(d.path)
+		entries, err := layout.ReadDir(d.fs, d.path)
 		if isNotExist(err) {
 			continue // a new directory
 		}

@@ -16,7 +16,7 @@
     {{- $voters = append $voters (printf "%d@%s-%d.%s:9093" $id (include "tidemark.name" $) $id (include "tidemark.domain" $)) -}}
   {{- end -}}
 
-  {{- /* The logs are in a subdirectory of the volume, because a broker rejects a log directory with lost+found. */ -}}
+  {{- /* Existing volumes have their logs in this subdirectory, so log.dirs must never change. */ -}}
   {{- $fixed := dict "log.dirs" "/var/lib/kafka/data/logs" "tidemark.admin.listener" ":9464"
         "process.roles" "broker,controller" "controller.quorum.voters" (join "," $voters)
         "listeners" (join "," $listeners) "listener.security.protocol.map" (join "," $protocols)

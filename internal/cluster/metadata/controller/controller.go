@@ -24,6 +24,7 @@ type Options struct {
 	NoUncleanRecovery        bool                    // tidemark.unclean.recovery.enable=false
 	RecoveryTimeoutMs        int64                   // tidemark.unclean.recovery.timeout.ms
 	NoTopicDeletion          bool                    // delete.topic.enable=false
+	IgnoresCase              bool                    // a log directory of this node is case-insensitive
 	Features                 []metadata.FeatureRange // the levels that this node supports
 	Tokens                   config.DelegationTokens
 	// Validate checks a resource's complete new configuration, given the current one. Any error other than an *Error

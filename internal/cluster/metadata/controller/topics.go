@@ -60,10 +60,13 @@ func (c CreateTopics) decide(d *decider) (any, error) {
 		return nil, err
 	}
 	var created []CreatedTopic
+	spellings := d.topicSpellings()
 	for _, t := range topics {
-		res, err := d.createTopic(t, c.Quota)
+		res, err := d.createTopic(t, c.Quota, spellings)
 		if err != nil {
 			res.Err = asError(err, ErrUnknownServerError)
+		} else if d.IgnoresCase {
+			spellings[strings.ToLower(t.Name)] = t.Name
 		}
 		created = append(created, res)
 	}
@@ -111,13 +114,34 @@ func (d *decider) checkTotalPartitions(topics []NewTopic) error {
 	return nil
 }
 
-func (d *decider) createTopic(t NewTopic, quota MutationQuota) (CreatedTopic, error) {
+// topicSpellings returns the names of existing and internal topics by their lower-case form, or nil if names that
+// differ only in case can coexist.
+func (d *decider) topicSpellings() map[string]string {
+	if !d.IgnoresCase {
+		return nil
+	}
+	spellings := map[string]string{}
+	for t := range d.Image.Topics() {
+		spellings[strings.ToLower(t.Name)] = t.Name
+	}
+	for _, name := range []string{kafka.MetadataTopic, kafka.OffsetsTopic, kafka.TransactionsTopic,
+		kafka.ShareStateTopic} {
+		spellings[name] = name
+	}
+	return spellings
+}
+
+func (d *decider) createTopic(t NewTopic, quota MutationQuota, spellings map[string]string) (CreatedTopic, error) {
 	res := CreatedTopic{Name: t.Name}
 	if d.Image.Topic(t.Name) != nil {
 		return res, reject(ErrTopicExists, "Topic '%s' already exists.", t.Name)
 	}
 	if other := d.Image.CollidingTopic(t.Name); other != "" {
 		return res, reject(ErrInvalidTopic, "Topic '%s' collides with existing topic: %s", t.Name, other)
+	}
+	if other, found := spellings[strings.ToLower(t.Name)]; found && other != t.Name {
+		return res, reject(ErrInvalidTopic, "Topic '%s' collides with existing topic: %s (the file system is "+
+			"case-insensitive)", t.Name, other)
 	}
 	if err := config.CheckTopicName(t.Name); err != nil {
 		return res, asError(err, ErrInvalidTopic)

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"path/filepath"
 	"strings"
+
+	"tidemark/internal/storage/layout"
 )
 
 func (f *fileStore) List(ctx context.Context, q Query) ([]Object, error) {
@@ -96,7 +98,7 @@ func (w *walk) visit(ctx context.Context, dir string, firstOnly bool) error {
 }
 
 func (w *walk) add(ctx context.Context, key string, e fs.DirEntry) error {
-	if e.Type().IsRegular() && (key <= w.q.After || !w.wanted(key)) || e.Name() == "lost+found" {
+	if e.Type().IsRegular() && (key <= w.q.After || !w.wanted(key)) || layout.IsSystemName(e.Name()) {
 		return nil
 	}
 	info, err := w.fs.Stat(filepath.Join(w.root, key))
