@@ -80,6 +80,10 @@ In a cluster, it also connects to the other voters and brokers with these settin
 fails the check; peers that are down or starting are only listed as not reached.
 Kafka or Tidemark may be running on the directories. Run it as the broker's user.
 
+For tests, --temporary creates the log directory and deletes it after shutdown. It is --data,
+which must not exist yet, or else a new directory in $TMPDIR. A crash or a second signal leaves
+it behind. With --stop-on-stdin and a pipe as stdin, the broker stops when its parent exits.
+
 Tidemark-specific configs:
 %s
 Exit status: 0 after a clean shutdown, 1 on an error. With --check: 0 if the node can start, 1
@@ -123,6 +127,7 @@ type serveOptions struct {
 	set                         []string
 	readOnly, acceptStrays      bool
 	acceptLostLogs, check       bool
+	temporary, stopOnStdin      bool
 	dirs                        []string // arguments of --read-only
 	point                       logcmd.PointNumber
 	kafkaDefaults               bool // use Kafka's default log directory and listener
@@ -140,6 +145,9 @@ func serveCommand(env *cli.Env) *cobra.Command {
 					"with --config, and write --set key=value without spaces around =")
 			}
 			o.dirs = args
+			if o.temporary || o.stopOnStdin {
+				return serveFixture(cmd.Context(), env, o)
+			}
 			return serve(cmd.Context(), env, o)
 		},
 	}
@@ -157,6 +165,8 @@ func serveCommand(env *cli.Env) *cobra.Command {
 	f.BoolVar(&o.readOnly, "read-only", false, "serve the DIRs without changing anything in them")
 	o.point.AddTo(cmd)
 	f.BoolVar(&o.check, "check", false, "report startup warnings and errors without starting or changing anything")
+	f.BoolVar(&o.temporary, "temporary", false, "create a new log directory, and delete it after shutdown")
+	f.BoolVar(&o.stopOnStdin, "stop-on-stdin", false, "shut down when stdin is closed or has input")
 	f.BoolVar(&o.acceptStrays, "accept-strays", false,
 		"rename partition directories that are not in the metadata to *-stray instead of refusing to start")
 	f.BoolVar(&o.acceptLostLogs, "accept-lost-logs", false,
@@ -231,12 +241,16 @@ func runBroker(ctx context.Context, env *cli.Env, options broker.Options, ready 
 	}
 	_, _ = fmt.Fprint(env.Stdout, readyText(b))
 	ready(b)
+	signalsToExit := 1
 	select {
 	case <-signals:
 	case <-b.Failed():
 	case <-starting.Done(): // ctx ended, or a signal arrived just as startup finished
+		if ctx.Err() != nil {
+			signalsToExit = 2 // the first may have the same cause as the end of ctx
+		}
 	}
-	return stopBroker(ctx, b, signals)
+	return stopBroker(ctx, b, signals, signalsToExit)
 }
 
 // readyText lists the addresses of the listeners and the web UI. Programs parse its first line and may then close the
@@ -297,9 +311,11 @@ func buildInfo() *debug.BuildInfo {
 	return info
 }
 
-func stopBroker(ctx context.Context, b *broker.Broker, signals <-chan os.Signal) error {
+func stopBroker(ctx context.Context, b *broker.Broker, signals <-chan os.Signal, signalsToExit int) error {
 	go func() {
-		<-signals
+		for range signalsToExit {
+			<-signals
+		}
 		os.Exit(1)
 	}()
 	stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
