@@ -27,7 +27,7 @@ function binary() {
 }
 
 /**
- * Returns the command that runs a broker. Its options need no escapes, unlike a properties file.
+ * Returns the arguments that run a broker. They need no escapes, unlike a properties file.
  * @param {string} directory
  * @param {number} port
  * @param {Readonly<Record<string, unknown>>} config
@@ -40,8 +40,9 @@ function serve(directory, port, config) {
     throw new TypeError("give the port either as port or in the config listeners");
   }
   const settings = Object.entries({ ...defaults, listeners: `PLAINTEXT://127.0.0.1:${port}`, ...config });
+  const options = settings.map(([key, value]) => setting(key, value));
   // The slash keeps a space at the end of the name from being trimmed.
-  return [binary(), "serve", `--data=${directory}/`, ...settings.map(([key, value]) => setting(key, value))];
+  return ["serve", "--stop-on-stdin", `--data=${directory}/`, ...options];
 }
 
 /**

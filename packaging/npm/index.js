@@ -5,17 +5,13 @@ const net = require("node:net");
 const path = require("node:path");
 const { setTimeout: sleep } = require("node:timers/promises");
 const { serve } = require("./command.js");
-const { Keeper, temporaryPath } = require("./keeper.js");
+const { BrokerError, BrokerProcess, temporaryPath } = require("./process.js");
 
 const linesInError = 20;
 
 // Size, API key, version, correlation id, no client id, and the group "g".
 const findCoordinator = Buffer.from(["0000000d", "000a", "0000", "00000000", "ffff", "000167"].join(""), "hex");
 const coordinatorNotAvailable = 15;
-
-class BrokerError extends Error {
-  name = "BrokerError";
-}
 
 /** @type {typeof import("./index.d.ts").start} */
 async function start({ config = {}, directory: given, port = 0, timeout = 60_000, ...rest } = {}) {
@@ -27,15 +23,15 @@ async function start({ config = {}, directory: given, port = 0, timeout = 60_000
     throw new TypeError("directory is empty: give a path, or leave it out for a temporary directory");
   }
   const directory = given ? path.resolve(given) : temporaryPath();
-  const keeper = await Keeper.start(serve(directory, port, config), given ? "" : directory);
-  const output = await keeper.firstOutput(timeout);
+  const child = await BrokerProcess.start(serve(directory, port, config), given ? "" : directory);
+  const output = await child.firstOutput(timeout);
   const address = output?.match(/^tidemark is ready on ([^,\n]+)/)?.[1];
   if (address === undefined) {
-    const status = await keeper.stop();
+    const status = await child.stop();
     const late = `was not ready within the timeout of ${timeout} ms`;
-    throw failure(keeper, output === undefined ? late : `did not start (exit status ${status})`);
+    throw failure(child, output === undefined ? late : `did not start (exit status ${status})`);
   }
-  const broker = running(keeper, address, directory);
+  const broker = running(child, address, directory);
   if (!("listeners" in config)) {
     await prepareGroups(broker.port);
   }
@@ -43,12 +39,12 @@ async function start({ config = {}, directory: given, port = 0, timeout = 60_000
 }
 
 /**
- * @param {InstanceType<typeof Keeper>} keeper
+ * @param {InstanceType<typeof BrokerProcess>} child
  * @param {string} address
  * @param {string} directory
  * @returns {import("./index.d.ts").Broker}
  */
-function running(keeper, address, directory) {
+function running(child, address, directory) {
   /** @type {Promise<unknown> | undefined} */
   let stopping;
   async function stop() {
@@ -56,21 +52,21 @@ function running(keeper, address, directory) {
       await stopping;
       return;
     }
-    const status = await (stopping = keeper.stop());
+    const status = await (stopping = child.stop());
     if (status !== 0) {
-      throw failure(keeper, `did not stop cleanly (exit status ${status})`);
+      throw failure(child, `did not stop cleanly (exit status ${status})`);
     }
   }
   const port = Number(address.slice(address.lastIndexOf(":") + 1));
-  return { bootstrapServers: address, port, directory, log: () => keeper.log(), stop, [Symbol.asyncDispose]: stop };
+  return { bootstrapServers: address, port, directory, log: () => child.log(), stop, [Symbol.asyncDispose]: stop };
 }
 
 /**
- * @param {InstanceType<typeof Keeper>} keeper
+ * @param {InstanceType<typeof BrokerProcess>} child
  * @param {string} what
  */
-function failure(keeper, what) {
-  const lines = keeper.log().trimEnd().split("\n").slice(-linesInError);
+function failure(child, what) {
+  const lines = child.log().trimEnd().split("\n").slice(-linesInError);
   return new BrokerError([`the broker ${what}:`, ...lines].join("\n"));
 }
 

@@ -12,7 +12,7 @@ var nodeArchitectures = map[string]string{"amd64": "x64", "arm64": "arm64"}
 // buildNPM makes one npm package with the binaries of all platforms. A package for each platform would be smaller, but
 // npm finds those only in a registry.
 func (r *release) buildNPM() error {
-	files, err := readFiles("packaging/keeper.sh", "packaging/npm/*.js", "packaging/npm/index.d.ts",
+	files, err := readFiles("packaging/npm/*.js", "packaging/npm/index.d.ts",
 		"packaging/npm/package.json", "packaging/npm/README.md")
 	if err != nil {
 		return err

@@ -25,8 +25,7 @@ var wheelTags = map[platform][]string{
 
 // buildWheels makes the Python package for each platform.
 func (r *release) buildWheels() error {
-	code, err := readFiles("packaging/keeper.sh", "packaging/python/tidemark_kafka/*.py",
-		"packaging/python/tidemark_kafka/py.typed")
+	code, err := readFiles("packaging/python/tidemark_kafka/*.py", "packaging/python/tidemark_kafka/py.typed")
 	if err != nil {
 		return err
 	}
@@ -60,9 +59,6 @@ func (r *release) buildWheels() error {
 
 // wheel returns a zip archive of the tree, which ends with a list of the files and their hashes.
 func (t tree) wheel(recordName string, modified time.Time) ([]byte, error) {
-	if first := time.Date(1980, 1, 1, 0, 0, 0, 0, time.UTC); modified.Before(first) {
-		modified = first // the format has no earlier time
-	}
 	var out bytes.Buffer
 	w := zip.NewWriter(&out)
 	var record []byte
@@ -84,6 +80,9 @@ func (t tree) wheel(recordName string, modified time.Time) ([]byte, error) {
 // addToZip writes a file with its sizes and checksum in the local header. [zip.Writer.CreateHeader] would put them into
 // a data descriptor, which PyPI rejects.
 func addToZip(w *zip.Writer, name string, e entry, modified time.Time) error {
+	if first := time.Date(1980, 1, 1, 0, 0, 0, 0, time.UTC); modified.Before(first) {
+		modified = first // the format has no earlier time
+	}
 	var compressed bytes.Buffer
 	deflate, _ := flate.NewWriter(&compressed, flate.DefaultCompression) // writing to memory cannot fail
 	_, _ = deflate.Write(e.data)

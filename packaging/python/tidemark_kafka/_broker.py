@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from tidemark_kafka import _command
-from tidemark_kafka._keeper import Keeper
+from tidemark_kafka._process import Process
 
 _READY = "tidemark is ready on "
 _LINES_IN_ERROR = 20
@@ -54,7 +54,7 @@ class Broker:
         self._plaintext = "listeners" not in (config or {})
         self._given = None if directory is None else Path(directory).absolute()
         self._timeout = timeout
-        self._keeper: Keeper | None = None
+        self._process: Process | None = None
         self._running = False
         self._place: tuple[str, Path] | None = None
 
@@ -76,16 +76,20 @@ class Broker:
     @property
     def log(self) -> str:
         """What the broker has logged since its last start. It can also be read after it has stopped."""
-        return self._keeper.log() if self._keeper else ""
+        return self._process.log() if self._process else ""
 
     def start(self) -> Broker:
         """Start the broker, and return it once it serves clients. A failed start raises BrokerError."""
         if self._running:
             raise BrokerError("the broker is already running: stop it first")
         directory = self._given or Path(tempfile.gettempdir(), f"tidemark-{os.urandom(8).hex()}").absolute()
-        keeper = self._keeper = Keeper(_command.serve(directory, self._options), "" if self._given else str(directory))
+        command = _command.serve(directory, self._options)
         try:
-            line = keeper.first_line(self._timeout)
+            process = self._process = Process(command, "" if self._given else str(directory))
+        except OSError as error:
+            raise BrokerError(f"the broker did not start: {error}") from error
+        try:
+            line = process.first_line(self._timeout)
             if line and line.startswith(_READY):
                 self._place = line.removeprefix(_READY).split(",")[0].strip(), directory
                 if self._plaintext:
@@ -94,7 +98,7 @@ class Broker:
                 return self
         finally:
             if not self._running:  # also after Ctrl-C
-                status = keeper.stop()
+                status = process.stop()
         if line is None:
             raise self._error(f"was not ready within the timeout of {self._timeout} s")
         raise self._error(f"did not start (exit status {status})")
@@ -105,7 +109,7 @@ class Broker:
         Raises BrokerError if the broker has crashed or could not stop cleanly.
         """
         self._running = False
-        if self._keeper and (status := self._keeper.stop()):
+        if self._process and (status := self._process.stop()):
             raise self._error(f"did not stop cleanly (exit status {status})")
 
     def __enter__(self) -> Broker:

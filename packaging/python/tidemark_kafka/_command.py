@@ -7,7 +7,6 @@ from collections.abc import Mapping
 from pathlib import Path
 
 BINARY = str(Path(__file__).absolute().with_name("tidemark"))
-KEEPER = str(Path(__file__).absolute().with_name("keeper.sh"))
 
 _DEFAULTS = {
     "tidemark.admin.listener": "",  # its fixed port would collide
@@ -46,7 +45,7 @@ def serve(directory: Path, options: list[str]) -> list[str]:
     if "," in str(directory):
         raise ValueError(f"Kafka would split the path {directory} at its comma: choose another directory, or TMPDIR")
     # The slash keeps a space at the end of the name from being trimmed.
-    return [BINARY, "serve", f"--data={directory}/", *options]
+    return [BINARY, "serve", "--stop-on-stdin", f"--data={directory}/", *options]
 
 
 def environment() -> dict[str, str]:

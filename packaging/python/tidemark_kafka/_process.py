@@ -1,4 +1,4 @@
-"""The process that runs a broker, and ends it when this process ends. keeper.sh is the other half."""
+"""A broker's process, which stops when this process closes its standard input or exits."""
 
 from __future__ import annotations
 
@@ -6,29 +6,30 @@ import atexit
 import contextlib
 import os
 import selectors
+import shutil
 import subprocess
 import tempfile
 import threading
 
-from tidemark_kafka._command import KEEPER, environment
+from tidemark_kafka._command import environment
 
-# The set keeps the garbage collector from closing the input of a keeper whose broker is still in use.
-_running: set[Keeper] = set()
+# The set keeps the garbage collector from closing the input of a broker that is still in use.
+_running: set[Process] = set()
 # A fork waits for this lock, so a child inherits no pipe that _running does not list.
 _lock = threading.RLock()
 
 
-class Keeper:
-    """A running keeper.sh."""
+class Process:
+    """A running `tidemark serve`."""
 
     def __init__(self, command: list[str], temporary: str) -> None:
         """Run the command. Unless temporary is empty, that directory exists while the command runs."""
-        self._final_log = ""
+        self._final_log, self._temporary = "", temporary
         with _lock, contextlib.ExitStack() as on_failure:
             # Unlike a pipe, a file never fills up. It has no name, so nobody has to remove it.
             self._log = on_failure.enter_context(tempfile.TemporaryFile())
             self._process = subprocess.Popen(
-                ["/bin/sh", KEEPER, temporary, *command],
+                [*command, "--temporary"] if temporary else command,
                 bufsize=0,
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
@@ -67,27 +68,29 @@ class Keeper:
         with self._output, self._log:
             status = self._process.wait()
             self._final_log = self.log()
-        return status
+        if self._temporary and status not in (0, 1):  # a crash leaves the directory behind
+            shutil.rmtree(self._temporary, ignore_errors=True)
+        return status if status >= 0 else 128 - status
 
     def disown(self) -> None:
         """Leave the broker to the parent, after a fork."""
         _running.remove(self)
         for file in (self._input, self._output, self._log):
             file.close()
-        self._process.poll()  # finds that the keeper is no child of this process, so Popen gives no warning
+        self._process.poll()  # finds that the broker is no child of this process, so Popen gives no warning
 
 
 def _after_fork_in_child() -> None:
-    for keeper in list(_running):
-        keeper.disown()
+    for process in list(_running):
+        process.disown()
     _lock.release()
 
 
 @atexit.register
 def _stop_all() -> None:
     """Wait for forgotten brokers, so that their ports and directories are free once this process has ended."""
-    for keeper in list(_running):
-        keeper.stop()
+    for process in list(_running):
+        process.stop()
 
 
 os.register_at_fork(before=_lock.acquire, after_in_parent=_lock.release, after_in_child=_after_fork_in_child)

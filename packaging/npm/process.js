@@ -1,4 +1,4 @@
-// The process that runs a broker, and ends it when this process ends. keeper.sh is the other half.
+// A broker's process, which stops when this process closes its standard input or exits.
 "use strict";
 
 const { spawn } = require("node:child_process");
@@ -8,38 +8,49 @@ const fs = require("node:fs");
 const os = require("node:os");
 const path = require("node:path");
 const { clearTimeout, setTimeout } = require("node:timers"); // tests often replace the global ones
-const { environment } = require("./command.js");
+const { binary, environment } = require("./command.js");
+
+class BrokerError extends Error {
+  name = "BrokerError";
+}
 
 /** Returns a path that does not exist yet. */
 function temporaryPath() {
   return path.resolve(os.tmpdir(), `tidemark-${randomBytes(8).toString("hex")}`);
 }
 
-/** A running keeper.sh. */
-class Keeper {
+/** A running `tidemark serve`. */
+class BrokerProcess {
   #process;
   #log;
   /** @type {string | undefined} */
   #finalLog;
 
   /**
-   * Runs a command. Unless temporary is empty, that directory exists while the command runs.
-   * @param {string[]} command
+   * Runs the binary. Unless temporary is empty, that directory exists while it runs.
+   * @param {string[]} args
    * @param {string} temporary
    */
-  static async start(command, temporary) {
+  static async start(args, temporary) {
     // Unlike a pipe, a file never fills up. It has no name, so nobody has to remove it.
     const name = temporaryPath();
     const log = fs.openSync(name, "wx+", 0o600);
     try {
       fs.unlinkSync(name);
-      const child = spawn("/bin/sh", [path.join(__dirname, "keeper.sh"), temporary, ...command], {
+      const child = spawn(binary(), temporary ? [...args, "--temporary"] : args, {
         stdio: ["pipe", "pipe", log],
         env: environment(),
         detached: true,
       });
-      await once(child, "spawn");
-      return new Keeper(child, log);
+      await once(child, "spawn").catch((error) => {
+        throw new BrokerError(`the broker did not start: ${error.message}`);
+      });
+      child.once("exit", (status) => {
+        if (temporary && status !== 0 && status !== 1) {
+          fs.rmSync(temporary, { recursive: true, force: true }); // a crash leaves the directory behind
+        }
+      });
+      return new BrokerProcess(child, log);
     } catch (error) {
       fs.closeSync(log);
       throw error;
@@ -53,7 +64,7 @@ class Keeper {
   constructor(child, log) {
     this.#process = child;
     this.#log = log;
-    child.stdin?.on("error", () => {}); // the keeper has ended, and stop reports how
+    child.stdin?.on("error", () => {}); // the broker has ended, and stop reports how
     child.unref();
   }
 
@@ -85,7 +96,7 @@ class Keeper {
     return text.toString("utf8", 0, fs.readSync(this.#log, text, 0, text.length, 0)); // the broker shares the position
   }
 
-  /** Stops the broker, waits, and returns its exit status or the signal that ended the keeper. Call it once. */
+  /** Stops the broker, waits, and returns its exit status. Call it once. */
   async stop() {
     const child = this.#process;
     if (child.exitCode === null && child.signalCode === null) {
@@ -96,8 +107,8 @@ class Keeper {
     child.stdout?.destroy();
     this.#finalLog = this.log();
     fs.closeSync(this.#log);
-    return child.exitCode ?? child.signalCode;
+    return child.signalCode ? 128 + os.constants.signals[child.signalCode] : child.exitCode;
   }
 }
 
-module.exports = { Keeper, temporaryPath };
+module.exports = { BrokerError, BrokerProcess, temporaryPath };

@@ -48,8 +48,8 @@ func (p project) testEnding(t *testing.T, e ending) {
 	_, err = bufio.NewReader(output).ReadString('\n')
 	check(t, err)
 	if target := owner.Process.Pid; e.signal != 0 {
-		if left := leftIn(t, temporary); len(left) != 3 {
-			t.Fatalf("want a directory, a keeper and a broker, found %q", left)
+		if left := leftIn(t, temporary); len(left) != 2 {
+			t.Fatalf("want a directory and a broker, found %q", left)
 		}
 		if e.group {
 			target = -target
@@ -82,25 +82,4 @@ func waitUntilClean(t *testing.T, dir string) {
 		}
 		return nil
 	})
-}
-
-// On macOS and Fedora, sh is bash, which takes options from the environment.
-func TestKeeperInBash(t *testing.T) {
-	t.Parallel()
-	temporary := t.TempDir()
-	keeper := place{env: []string{"SHELLOPTS=errexit:nounset"}}.command("bash", "--posix", top(t, "packaging/keeper.sh"),
-		temporary+"/data", releasedBinary(t), "serve", "--data", temporary+"/data", "--listen", "127.0.0.1:0",
-		"--set", "tidemark.admin.listener=")
-	keeper.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	input, err := keeper.StdinPipe()
-	check(t, err)
-	output, err := keeper.StdoutPipe()
-	check(t, err)
-	check(t, keeper.Start())
-	line, err := bufio.NewReader(output).ReadString('\n')
-	check(t, err)
-	contains(t, line, "is ready")
-	check(t, input.Close())
-	check(t, keeper.Wait())
-	waitUntilClean(t, temporary)
 }
