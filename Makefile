@@ -34,7 +34,7 @@ build: ## build bin/tidemark, static and stripped
 	@$(GO) build $(STRIPPED) -o bin/tidemark ./cmd/tidemark
 
 # The tag synclocks selects the normal mutexes, so that the linter reuses the packages that the unit tests compile.
-lint: bin/golangci-lint bin/actionlint lint-python lint-npm ## check that go.mod is tidy, and run the pinned linters
+lint: bin/golangci-lint bin/actionlint lint-python lint-npm lint-java ## check that go.mod is tidy, and run the pinned linters
 	$(GO) mod tidy -diff
 	bin/golangci-lint run --build-tags synclocks ./...
 	bin/golangci-lint run ./internal/base/locks

@@ -1,5 +1,5 @@
 # The targets for releases. The Makefile includes this file.
-.PHONY: bench-packages dist lint-npm lint-python publish rename
+.PHONY: bench-packages dist lint-java lint-npm lint-python publish rename
 
 GO ?= go
 
@@ -7,6 +7,8 @@ GO ?= go
 TOOLS          := bin/_tools
 PYTHON_TOOLS   := $(TOOLS)/python/installed
 NODE_TOOLS     := $(TOOLS)/node/installed
+JAVA_TOOLS     := $(TOOLS)/java/installed
+JAVA_SOURCES   := packaging/java test/dist/testdata/maven $(wildcard test/upstream/java)
 PYTHON_SOURCES := packaging/python/tidemark_kafka test/dist/testdata/python
 
 dist: ## build the archives, the packages and the image into dist/; VERSION=1.2.3 sets the version, DISTFLAGS=-h lists options
@@ -28,6 +30,16 @@ lint-npm: $(NODE_TOOLS) ## run eslint and tsc on the npm package and its tests; 
 	NODE_PATH=$(TOOLS)/node/node_modules $(TOOLS)/node/node_modules/.bin/eslint --max-warnings 0 \
 	  --config tools/lint/eslint.config.js packaging/npm test/dist/testdata/npm tools/lint
 	$(TOOLS)/node/node_modules/.bin/tsc --project tools/lint
+
+lint-java: $(JAVA_TOOLS) ## run Checkstyle and javac's checks; needs a JDK 17 and Maven
+	java -cp '$(TOOLS)/java/*' com.puppycrawl.tools.checkstyle.Main -c tools/lint/checkstyle.xml $(JAVA_SOURCES)
+	javac --release 17 -proc:none -Xlint:all,-path -Xdoclint:all,-missing -Werror -cp '$(TOOLS)/java/*' \
+	  -d $(TOOLS)/java/classes packaging/java/tidemark/junit/*.java
+
+$(JAVA_TOOLS): tools/lint/pom.xml
+	rm -rf $(@D) && mkdir -p $(@D) && cp $< $(@D)
+	cd $(@D) && mvn -q -B dependency:copy-dependencies -DoutputDirectory=.
+	touch $@
 
 $(PYTHON_TOOLS): tools/lint/requirements.txt test/dist/testdata/python/requirements.txt
 	python3 -m venv --clear $(@D)

@@ -30,16 +30,20 @@ func (r *release) fetchAll(platforms []platform) error {
 	return nil
 }
 
-// fetch returns a pinned package, from the user's cache if possible.
-func (r *release) fetch(p pin, arch string) ([]byte, error) {
+func (r *release) cacheDir() string {
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		cache = r.scratch
 	}
+	return filepath.Join(cache, "tidemark-dist")
+}
+
+// fetch returns a pinned package, from the user's cache if possible.
+func (r *release) fetch(p pin, arch string) ([]byte, error) {
 	withoutEpoch := p.version[strings.Index(p.version, ":")+1:]
 	name := p.name + "_" + withoutEpoch + "_" + p.archFor(arch) + ".deb"
 	pinned := p.sha256[p.archFor(arch)]
-	cached := filepath.Join(cache, "tidemark-dist", name)
+	cached := filepath.Join(r.cacheDir(), name)
 	data, err := os.ReadFile(cached)
 	if err == nil && checksum(data) == pinned {
 		return data, nil

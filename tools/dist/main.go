@@ -1,11 +1,12 @@
 // Command dist builds a release: archives, deb and rpm packages, a container image, SBOMs and checksums.
 // "make dist" runs it at the top of the checkout.
 //
-// The output depends only on the sources, the commit and the version of Go. Times, modes and owners are therefore
-// always set explicitly and never taken from the machine.
+// The output depends only on the sources, the commit and the versions of Go and the JDK. Times, modes and owners are
+// therefore always set explicitly and never taken from the machine.
 package main
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -28,12 +29,13 @@ var steps = map[string]func(*release) error{
 	"rpm":     func(r *release) error { return r.buildPackages("rpm") },
 	"wheel":   (*release).buildWheels,
 	"npm":     (*release).buildNPM,
+	"jar":     (*release).buildJar,
 	"image":   (*release).buildImage,
 	"chart":   (*release).buildChart,
 	"sbom":    (*release).buildSBOMs,
 }
 
-const allKinds = "archive,deb,rpm,wheel,npm,image,chart,sbom"
+const allKinds = "archive,deb,rpm,wheel,npm,jar,image,chart,sbom"
 
 type options struct {
 	goCommand, out, only, wantedVersion, imageName, repository string
@@ -50,13 +52,14 @@ type release struct {
 	licenses   tree
 	monitoring tree              // the dashboard and the alert rules
 	artefacts  map[string][]byte // by file name
+	skipped    error             // why an optional artifact is missing
 }
 
 func main() {
 	var o options
 	flag.StringVar(&o.goCommand, "go", "go", "the go `command`")
 	flag.StringVar(&o.out, "out", "dist", "output `directory`")
-	flag.StringVar(&o.only, "only", allKinds, "build only these `kinds` of artifact")
+	flag.StringVar(&o.only, "only", "", "build only these `kinds` of artifact (default "+allKinds+")")
 	flag.StringVar(&o.wantedVersion, "version", "", "`version` of the release (default: from the source and the commit)")
 	flag.StringVar(&o.imageName, "image-name", "tidemark:latest", "`name` of the image once it is loaded")
 	flag.StringVar(&o.repository, "repository", "", "`URL` of the source repository, for npm's trusted publishing")
@@ -72,7 +75,7 @@ func run(o options) (err error) {
 	if flag.NArg() > 0 {
 		return fmt.Errorf("unexpected argument %q; -h lists the options", flag.Arg(0))
 	}
-	kinds := strings.Split(o.only, ",")
+	kinds := strings.Split(cmp.Or(o.only, allKinds), ",")
 	for _, kind := range kinds {
 		if steps[kind] == nil {
 			return fmt.Errorf("-only: unknown kind %q; choose from %s", kind, allKinds)
@@ -99,14 +102,17 @@ func run(o options) (err error) {
 			return fmt.Errorf("%s: %w", kind, err)
 		}
 	}
-	return r.writeOutput()
+	if err = r.writeOutput(); err == nil && r.skipped != nil {
+		fmt.Fprintln(os.Stderr, "dist: warning:", r.skipped)
+	}
+	return err
 }
 
 func (o options) platforms(kinds []string) []platform {
 	if o.host {
 		return []platform{{"linux", runtime.GOARCH}}
 	}
-	for _, kind := range []string{"archive", "wheel", "npm", "sbom"} {
+	for _, kind := range []string{"archive", "wheel", "npm", "jar", "sbom"} {
 		if slices.Contains(kinds, kind) {
 			return allPlatforms
 		}
