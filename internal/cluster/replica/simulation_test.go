@@ -44,10 +44,7 @@ type unacknowledged struct {
 }
 
 func TestSimulation(t *testing.T) {
-	count := 100
-	if testing.Short() {
-		count /= 5
-	}
+	count := trial.Count(100, 20)
 	for seed := range trial.Seeds(t, count) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			s := &simulation{testCluster: newTestClusterWith(t, seed, seed%3 == 2), unclean: seed%5 == 4,

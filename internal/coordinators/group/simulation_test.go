@@ -376,8 +376,5 @@ func (c *client) again(err error) {
 
 // seeds returns the seeds of a simulation: n, or a tenth of n with -short.
 func seeds(t *testing.T, n int) iter.Seq[uint64] {
-	if testing.Short() {
-		n /= 10
-	}
-	return trial.Seeds(t, n)
+	return trial.Seeds(t, trial.Count(n, n/10))
 }

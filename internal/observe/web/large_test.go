@@ -18,6 +18,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/harness/must"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -77,10 +78,7 @@ func (r *reads) site(t testing.TB, dir string) *Site {
 }
 
 func TestBarsReadNoLog(t *testing.T) {
-	segments := 10_000
-	if testing.Short() {
-		segments = 500
-	}
+	segments := trial.Count(10_000, 500)
 	var r reads
 	s := r.site(t, sparseLog(t, segments, 16, 0))
 	visit(t, s, "topic=t&show=chart", 200, size(int64(segments)*100_000_000), `unverified" title`, `-block verified`)

@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/test/harness/offlinetest"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -261,10 +262,7 @@ func TestRepairDirInterrupted(t *testing.T) {
 	if !strings.Contains(want, broken) {
 		t.Fatalf("what was cut is not kept: %q", want)
 	}
-	step := int64(7)
-	if testing.Short() {
-		step = 41
-	}
+	step := int64(trial.Count(7, 41))
 	for n := int64(1); ; n += step {
 		disk := base.CrashClone(rng, 1)
 		if _, _, _, err := offlinetest.Repair(t, faultfs.Wrap(disk, &faultfs.Nth{N: n, Sticky: true}), "/data",

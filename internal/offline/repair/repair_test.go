@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/storage/seals"
 	"tidemark/test/golden"
 	"tidemark/test/harness/offlinetest"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -245,10 +246,7 @@ func (fullDisk) FreeBytes(string) (int64, bool, error) { return 1 << 20, true, n
 // TestRepairInterrupted fails each I/O call of a repair in turn and then drops unsynced data. A second repair must
 // reach the same result, with every byte still in the log or in a cut file.
 func TestRepairInterrupted(t *testing.T) {
-	step := int64(1)
-	if testing.Short() {
-		step = 23
-	}
+	step := int64(trial.Count(1, 23))
 	for _, name := range []string{"10-crash-flip-length-last", "10-crash-torn-tail"} {
 		c := golden.Load(t, name)
 		base, dir := offlinetest.Load(t, c, golden.Before)

@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/seals"
 	"tidemark/test/harness/must"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -20,10 +21,7 @@ import (
 // after a crash. Whatever the byte, each record of the other batches is served and found by its time; those of the
 // corrupted batch are right or missing. A short run corrupts every fifth byte.
 func TestEveryByteFlipped(t *testing.T) {
-	step := 1
-	if testing.Short() {
-		step = 5
-	}
+	step := trial.Count(1, 5)
 	w := unsealedLog(t)
 	must.Succeed(t, w.close())
 	for name, content := range files(t, w.mem, testDir) {

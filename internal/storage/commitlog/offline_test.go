@@ -67,10 +67,7 @@ func TestOfflineLookup(t *testing.T) {
 			return b
 		},
 	}
-	step := 1
-	if testing.Short() {
-		step = 17
-	}
+	step := trial.Count(1, 17)
 	for at := 0; at < 36; at += step {
 		corruptions[fmt.Sprintf("bit flip in byte %d", at)] = func(b []byte) []byte {
 			b = bytes.Clone(b)

@@ -23,6 +23,7 @@ import (
 	"tidemark/internal/storage/seals"
 	"tidemark/record"
 	"tidemark/test/harness/must"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -247,10 +248,7 @@ func eachSwitch(t *testing.T, test func(t *testing.T, fresh func() *mover, mostL
 }
 
 func moveStride() int {
-	if testing.Short() {
-		return 19
-	}
-	return 1
+	return trial.Count(1, 19)
 }
 
 func TestMoveSurvivesACrashAtEveryChange(t *testing.T) {

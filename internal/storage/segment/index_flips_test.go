@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 	"tidemark/test/harness/must"
+	"tidemark/test/harness/trial"
 )
 
 // randomSegment returns an active segment with aborts, and batches of several sizes. Timestamps repeat, and go back by
@@ -104,10 +105,7 @@ func useRandomly(t *testing.T, s *Segment, seed uint64, withBounds bool) string 
 // eachFlip compares the results with and without a flipped bit, for a sample of the bits of an index.
 func eachFlip(t *testing.T, kind string, withBounds bool, prepare func(seed uint64) *Segment) {
 	const maxBits = 8 * 144
-	step := uint64(17)
-	if testing.Short() {
-		step = 53
-	}
+	step := uint64(trial.Count(17, 53))
 	for seed := uint64(0); seed < maxBits; seed += step {
 		s := prepare(seed)
 		data := content(t, s, kind)

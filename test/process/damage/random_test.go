@@ -22,10 +22,7 @@ import (
 // TestRandomCorruption spoils an intact directory in one or two of the ways in which the golden directories were
 // spoiled, in places of its own choice, and checks Tidemark as the table does.
 func TestRandomCorruption(t *testing.T) {
-	rounds := 30
-	if testing.Short() {
-		rounds = 10
-	}
+	rounds := trial.Count(30, 10)
 	source := golden.Load(t, "10-crash-intact")
 	data := template(t, source)
 	whole := wholeLog(t, source)
