@@ -4,6 +4,8 @@ import (
 	"math"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/storage/commitlog"
 )
@@ -35,7 +37,7 @@ const (
 
 // checkExpiry warns if a response skips offsets that may have held a tombstone or marker that the follower needs. The
 // replica inherits the leader's bounds for those offsets.
-func (f *fetcher) checkExpiry(state *fetchState, d fetchedData, reported *protocol.ExpiryBounds) {
+func (f *fetcher) checkExpiry(state *fetchState, d fetchedData, tags *kmsg.Tags) {
 	p := state.partition
 	if state.at.end >= d.highWatermark {
 		state.absence = noAbsence
@@ -46,7 +48,7 @@ func (f *fetcher) checkExpiry(state *fetchState, d fetchedData, reported *protoc
 		return
 	}
 	var leader commitlog.ExpiryBounds
-	if reported != nil {
+	if reported := protocol.Expiry(tags); reported != nil {
 		leader = commitlog.ExpiryBounds(*reported)
 	} else if log.Config().CleanupPolicy.Compact() {
 		leader.Unknown = math.MaxInt64
