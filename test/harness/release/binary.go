@@ -4,14 +4,20 @@ package release
 import (
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"testing"
 
 	"tidemark/test/harness/repo"
 )
 
+// building lets parallel tests find a release in the build cache, instead of compiling it side by side.
+var building sync.Mutex
+
 // Binary builds the tidemark binary of a commit and returns its path.
 func Binary(t testing.TB, commit string) string {
 	t.Helper()
+	building.Lock()
+	defer building.Unlock()
 	dir := t.TempDir()
 	run := func(failure, program string, args ...string) {
 		t.Helper()
