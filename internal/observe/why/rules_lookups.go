@@ -78,7 +78,7 @@ func outOfOrder(_ *clusterState, p *partition) *Finding {
 }
 
 // markersAhead reports only a note, because it is normal for an application that catches up.
-func markersAhead(_ *clusterState, p *partition) *Finding {
+func markersAhead(cs *clusterState, p *partition) *Finding {
 	run := worst(p, func(s inspect.SegmentSample) int64 { return s.BehindMarkers.Bytes }).BehindMarkers
 	if run.Bytes == 0 {
 		return nil
@@ -86,8 +86,14 @@ func markersAhead(_ *clusterState, p *partition) *Finding {
 	return newFinding(Note, "In %s, records after offset %d are up to %s older than the transaction markers between "+
 		"them, which have the broker's time. A lookup or a reset to their timestamps therefore stops at an earlier marker.",
 		p, run.After, numFmt.Span(run.ByMs)).
-		advise("This is normal while a transactional application processes old records. To replay from a time, get the " +
-			"offset of the first matching record from tidemark log find --time, and reset the group with --to-offset.")
+		advise("This is normal while a transactional application processes old records.").
+		recommend(suggest("To replay from a time, such as an hour ago, reset the group to the offset of the first "+
+			"matching record, which this prints:", cs.findCommand(p, "-1h")))
+}
+
+// findCommand looks up a time. Unlike kafka-get-offsets, it also says where the records after a marker begin.
+func (cs *clusterState) findCommand(p *partition, at any) shell.Command {
+	return cs.toolCommand("log find").Flag("--topic", p.Topic).Flag("--partition", p.Partition).Flag("--time", at)
 }
 
 func deletedTimestamp(_ *clusterState, p *partition) *Finding {

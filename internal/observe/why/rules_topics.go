@@ -68,9 +68,8 @@ func retentionWaits(cs *clusterState, p *partition) *Finding {
 	expiredMs := cs.nowMs - p.config.RetentionMs
 	lookup := cs.toolCommand("kafka-get-offsets").
 		Flag("--topic-partitions", fmt.Sprintf("%s:%d", regexp.QuoteMeta(p.Topic), p.Partition)).Flag("--time", expiredMs)
-	if markersAhead(cs, p) != nil { // the lookup stops at a marker, and only log find says where the records begin
-		lookup = cs.toolCommand("log find").Flag("--topic", p.Topic).Flag("--partition", p.Partition).
-			Flag("--time", expiredMs)
+	if markersAhead(cs, p) != nil {
+		lookup = cs.findCommand(p, expiredMs)
 	}
 	return newFinding(Note, "%s still has records that are %s old, because retention.ms deletes whole segments, and the "+
 		"newest record of the first one expires only in %s.", p, numFmt.Span(cs.nowMs-p.FirstMs), numFmt.Span(dueMs)).
