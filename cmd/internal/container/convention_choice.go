@@ -45,7 +45,7 @@ func (in input) findVolume() volume {
 }
 
 // conventionOfNewVolume allows for variables that were written for mergedConvention: it keeps that convention if the
-// broker would otherwise not start, have other security settings, or have a shorter retention in a cluster.
+// broker would otherwise not start, or start with other security settings.
 func (in input) conventionOfNewVolume(suggested convention) convention {
 	if suggested == unknownConvention {
 		return mergedConvention
@@ -55,8 +55,7 @@ func (in input) conventionOfNewVolume(suggested convention) convention {
 	switch {
 	case errMerged != nil:
 		return suggested
-	case errOwn != nil, merged.isSecured() && len(differences(merged, own, securityKeys)) > 0,
-		merged.safelyExtendsRetention(own):
+	case errOwn != nil, merged.isSecured() && len(differences(merged, own, securityKeys)) > 0:
 		return mergedConvention
 	}
 	return suggested
@@ -120,6 +119,31 @@ func (s *startConfig) warnAboutMerging(disputed map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(disputed)) {
 		if s.ignored[name] == "" {
 			s.warnings = append(s.warnings, name+" applies on this volume, although "+disputed[name])
+		}
+	}
+}
+
+// warnAboutPeers names the settings with which a new volume may lose records that the other nodes keep. It cannot tell
+// which convention their volumes have.
+func (in input) warnAboutPeers(s *startConfig, suggested convention) {
+	in.edited = nil // as in chooseConvention
+	if !s.inCluster() || config.ControllerOnly(s.properties) || in.findVolume() != (volume{}) {
+		return
+	}
+	possible := []convention{mergedConvention, suggested}
+	if suggested == unknownConvention {
+		possible = []convention{apacheConvention, bitnamiConvention}
+	}
+	for _, c := range possible {
+		peer, err := translateAs(in, c)
+		if err != nil || c == s.convention {
+			continue
+		}
+		if names := differences(s, peer, deletionKeys+" min.insync.replicas"); len(names) > 0 {
+			s.warnings = append(s.warnings, "this new volume may have a shorter retention or a lower min.insync.replicas "+
+				"than the other nodes, because the images disagree about "+strings.Join(names, ", ")+": remove what the "+
+				"cluster ignores, and set the others with both prefixes, "+plainPrefix+" and "+bitnamiPrefix)
+			return
 		}
 	}
 }

@@ -56,14 +56,14 @@ func TestConventions(t *testing.T) {
 		"Bitnami's defaults":  {apache + tls + prefixed + inApache + kafka, "SSL://a:1", "client.auth"},
 		"defaults, 0.4.0":     {apache + tls + prefixed + inApache + merged, "client.auth=required", "ignored "},
 
-		"longer, alone":      {bitnami + forever, "ignored KAFKA_LOG_RETENTION_MS", "new volume"},
-		"longer, cluster":    {cluster + forever, "log.retention.ms=-1", "new volume"},
-		"longer, stored":     {cluster + forever + inBitnami + "volume convention=bitnami", "ignored ", "new volume"},
-		"longer offsets":     {cluster + "KAFKA_OFFSETS_RETENTION_MINUTES=99999", "minutes=99999", "new volume"},
-		"shorter, cluster":   {cluster + plain, "ignored KAFKA_LOG_RETENTION_MINUTES", "new volume"},
-		"shorter, secured":   {cluster + plain + authorizer, "about KAFKA_LOG_RETENTION_MINUTES", "ignored "},
-		"longer and shorter": {cluster + forever + "KAFKA_OFFSETS_RETENTION_MINUTES=1", "shorter retention", "ms=-1"},
-		"lower minimum ISR":  {cluster + "KAFKA_MIN_INSYNC_REPLICAS=2", "about KAFKA_MIN_INSYNC_REPLICAS", "replicas=2"},
+		"longer, alone":     {bitnami + forever, "ignored KAFKA_LOG_RETENTION_MS", "new volume"},
+		"longer, cluster":   {cluster + forever, "disagree about KAFKA_LOG_RETENTION_MS:", "log.retention.ms="},
+		"longer, stored":    {cluster + forever + inBitnami + "volume convention=bitnami", "ignored ", "new volume"},
+		"longer offsets":    {cluster + "KAFKA_OFFSETS_RETENTION_MINUTES=99999", "new volume", "minutes=99999"},
+		"shorter, secured":  {cluster + plain + authorizer, "about KAFKA_LOG_RETENTION_MINUTES", "ignored "},
+		"lower minimum ISR": {cluster + "KAFKA_MIN_INSYNC_REPLICAS=2", "about KAFKA_MIN_INSYNC_REPLICAS", "replicas=2"},
+		"both prefixes":     {cluster + forever + "KAFKA_CFG_LOG_RETENTION_MS=-1", "log.retention.ms=-1", "new volume"},
+		"other settings":    {cluster + "KAFKA_BACKGROUND_THREADS=3", "ignored KAFKA_BACKGROUND_THREADS", "new volume"},
 	} {
 		s, err := translate(parseInput(strings.ReplaceAll(c.input, ";", "\n")))
 		got := fmt.Sprint(err)

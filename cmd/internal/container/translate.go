@@ -47,7 +47,6 @@ type startConfig struct {
 
 	// The remaining fields are set by validate.
 	nodeID              int32
-	durability          durability
 	controllerAddresses []string
 	plainListener       int // the index of the first client listener without TLS and SASL, or -1
 }

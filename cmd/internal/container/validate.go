@@ -61,7 +61,6 @@ func (s *startConfig) validate() error {
 	if err != nil {
 		return s.nameVariables(err)
 	}
-	s.durability = durabilityOf(node)
 	if err := s.rejectUnsupportedSecurity(node); err != nil {
 		return err
 	}
