@@ -197,10 +197,9 @@ func (s *Set) checkStores(next *config.Node, keys []string) error {
 		if !named && settings.Equal(s.tlsSettings(s.opts.Config(), l.Listener)) {
 			continue
 		}
-		current := l.current.Load()
-		renewed, err := current.Renew(settings)
+		renewed, err := l.current.Load().Renew(settings)
 		if err == nil && l.Name == s.config().InterBrokerListenerName && slices.Contains(betweenNodes, l.Name) {
-			err = checkMutualTrust(current, renewed)
+			err = checkMutualTrust(s.storesOfPeers(l), renewed)
 		}
 		if rejected, ok := errors.AsType[*keystore.Error](err); ok {
 			err = fmt.Errorf("%s: %w", rejected.Class, err)
@@ -211,6 +210,17 @@ func (s *Set) checkStores(next *config.Node, keys []string) error {
 		}
 	}
 	return nil
+}
+
+// storesOfPeers returns the stores that the other nodes are assumed to have. They include replaced files that are not
+// loaded yet, because the previous step of a CA rotation may have been seconds ago.
+func (s *Set) storesOfPeers(l *tlsListener) *keystore.Server {
+	current := l.current.Load()
+	onDisk, err := current.Renew(s.tlsSettings(s.opts.Config(), l.Listener))
+	if err != nil || onDisk != current && tryStores(onDisk, onDisk) != nil {
+		return current
+	}
+	return onDisk
 }
 
 // CertificateExpiries returns when the first certificate of each TLS listener for clients expires, in Unix

@@ -178,3 +178,31 @@ func TestBrokersMustTrustEachOtherAfterAChange(t *testing.T) {
 		}
 	}
 }
+
+func TestCARotationDoesNotWaitForAReload(t *testing.T) {
+	t.Parallel()
+	const keys, trust, prefix = "ssl.keystore.location", "ssl.truststore.location", "listener.name.ssl."
+	old, next := certs.NewCA(t), certs.NewCA(t)
+	props := old.Settings(t, certs.PEM, old.Issue(t, "broker"))
+	props["listeners"], props[clientAuthKey], props["inter.broker.listener.name"] = "SSL://127.0.0.1:0", "required", "SSL"
+	n := open(t, props)
+	must.Value(n.BrokerDialer())
+	check := func(key, file string) error {
+		changed := maps.Clone(props)
+		changed[prefix+key] = file
+		return n.CheckChange(must.Value(config.NewNode(changed)), []string{prefix + key})
+	}
+	renewed := next.Issue(t, "broker").KeyStore(t, certs.PEM)
+	replaceFile(t, props[trust], slices.Concat(old.PEM(), next.PEM()))
+	must.Succeed(t, check(keys, certs.File(t, renewed)))
+	if check(trust, certs.File(t, next.PEM())) == nil {
+		t.Error("the old CA can be removed while it is in use")
+	}
+	replaceFile(t, props[keys], renewed)
+	must.Succeed(t, check(keys, props[keys]))
+	must.Succeed(t, check(trust, certs.File(t, next.PEM())))
+	replaceFile(t, props[keys], certs.NewCA(t).Issue(t, "broker").KeyStore(t, certs.PEM))
+	if check(keys, props[keys]) == nil {
+		t.Error("an untrusted certificate is accepted in the same file")
+	}
+}

@@ -63,24 +63,25 @@ func handshakeInMemory(ctx context.Context, config *tls.Config, stores *keystore
 	return certificate, cmp.Or(err, clientErr)
 }
 
+func tryStores(client, server *keystore.Server) error {
+	_, err := handshakeInMemory(context.Background(), client.AsClient(), server)
+	return err
+}
+
 // checkMutualTrust returns an error if a node with the next stores could not work with nodes that have the current
 // ones. If the current ones reject themselves, they have expired or differ from those of the other nodes, and so they
 // prove nothing.
 //
 // Kafka's equivalent is SslFactory.SslEngineValidator.
 func checkMutualTrust(current, next *keystore.Server) error {
-	connect := func(from, to *keystore.Server) error {
-		_, err := handshakeInMemory(context.Background(), from.AsClient(), to)
-		return err
-	}
-	if conclusive := next != current && connect(current, current) == nil; !conclusive {
+	if conclusive := next != current && tryStores(current, current) == nil; !conclusive {
 		return nil
 	}
 	const advice = "To change the CA, add it to every node's truststore, replace the keystores, and then remove the old CA"
-	if err := connect(current, next); err != nil {
+	if err := tryStores(current, next); err != nil {
 		return fmt.Errorf("nodes with the previous TLS settings could not connect to this node: %w. %s", err, advice)
 	}
-	if err := connect(next, current); err != nil {
+	if err := tryStores(next, current); err != nil {
 		return fmt.Errorf("this node could not connect to nodes with the previous TLS settings: %w. %s", err, advice)
 	}
 	return nil
