@@ -111,3 +111,13 @@ func TestStepsForADynamicVoter(t *testing.T) {
 		t.Error(diff)
 	}
 }
+
+func TestCordonComesFromTheConfigBeforeKafka43(t *testing.T) {
+	for cordon, usable := range map[string]int{"": 2, "/a/": 1, "/a, /b": 0, "*": 0} {
+		b := &broker{configs: configs{cordonKey: {Value: &cordon}}, features: map[string]int16{"metadata.version": 29}}
+		b.setLogDirs([]kmsg.DescribeLogDirsResponseDir{{Dir: "/a"}, {Dir: "/b"}})
+		if len(b.candidates()) != usable || b.Cordoned != (usable == 0) {
+			t.Errorf("%q: %d usable directories, cordoned: %t", cordon, len(b.candidates()), b.Cordoned)
+		}
+	}
+}
