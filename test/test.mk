@@ -7,12 +7,13 @@ TESTFLAGS ?=
 FUZZTIME  ?= 30s
 SAMPLE    ?= 50
 SOAKTIME  ?= 1h
+CLASS     := .
 CLUSTER   := Kafka|Tidemark|mixed
 
 SUITES := quick unit sim compat process smoke race
 VERSION_PARTS := versions-early versions-3 versions-4
 PARTS  := live newest interop clusters faults day soak power $(VERSION_PARTS) packages builds fuzz seeds overlaps models \
-  histories mutants race
+  histories upstream mutants race
 .PHONY: $(addprefix suite-,$(SUITES)) $(addprefix part-,$(PARTS))
 
 # TIDEMARK_SEED selects the cases of random tests, and TIDEMARK_SCALE multiplies their number; see test/harness/trial.
@@ -89,6 +90,9 @@ part-live:
 part-newest: export TIDEMARK_KAFKA ?= 4.4.0
 part-newest:
 	$(LIVE) -run '^Test(Consumer|Share)?Groups$$|Transactions$$|NoCoordinator' ./test/compat/differential
+
+part-upstream:
+	$(GO) test -tags oracle -count=1 -v -timeout 4h ./test/upstream -run 'TestKafka/($(CLASS))' $(TESTFLAGS)
 
 part-interop:
 	$(LIVE) $(filter-out %/cluster,$(wildcard ./test/interop/*))

@@ -9,7 +9,8 @@ import (
 )
 
 // appDependency takes a module as it is, Connect included.
-const appDependency = `<dependency><groupId>%s</groupId><artifactId>%s</artifactId><version>%s</version></dependency>
+const appDependency = `<dependency><groupId>%s</groupId><artifactId>%s</artifactId><version>%s</version>
+<classifier>%s</classifier></dependency>
 `
 
 // App starts a main class of Kafka Streams or Kafka Connect, or a source file that uses them: then main is the path of

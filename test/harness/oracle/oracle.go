@@ -147,7 +147,8 @@ const pom = `<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.
 `
 
 // dependency leaves Connect out: no tool here needs it, and some versions of it were never published.
-const dependency = `<dependency><groupId>%s</groupId><artifactId>%s</artifactId><version>%s</version><exclusions>
+const dependency = `<dependency><groupId>%s</groupId><artifactId>%s</artifactId><version>%s</version>
+<classifier>%s</classifier><exclusions>
 <exclusion><groupId>org.apache.kafka</groupId><artifactId>connect-api</artifactId></exclusion>
 <exclusion><groupId>org.apache.kafka</groupId><artifactId>connect-json</artifactId></exclusion>
 <exclusion><groupId>org.apache.kafka</groupId><artifactId>connect-runtime</artifactId></exclusion>
@@ -169,12 +170,12 @@ func fetch(version, dir string, more ...string) error {
 	return copyJars(append(modules, more...), dependency, dir)
 }
 
-// copyJars fetches modules, "group:artifact:version", and what they need, into dir.
+// copyJars fetches modules, "group:artifact:version[:classifier]", and what they need, into dir.
 func copyJars(modules []string, form, dir string) error {
 	var dependencies strings.Builder
 	for _, m := range modules {
-		part := strings.Split(m, ":")
-		fmt.Fprintf(&dependencies, form, part[0], part[1], part[2])
+		part := strings.Split(m+":", ":")
+		fmt.Fprintf(&dependencies, form, part[0], part[1], part[2], part[3])
 	}
 	project, err := os.MkdirTemp("", "tidemark-oracle")
 	if err != nil {

@@ -21,7 +21,8 @@ var pluginSource []byte
 var countingSource []byte
 
 // pluginDependency leaves out what a plug-in must share with the server, whose loader would prefer the plug-in's copy.
-const pluginDependency = `<dependency><groupId>%s</groupId><artifactId>%s</artifactId><version>%s</version><exclusions>
+const pluginDependency = `<dependency><groupId>%s</groupId><artifactId>%s</artifactId><version>%s</version>
+<classifier>%s</classifier><exclusions>
 <exclusion><groupId>org.apache.kafka</groupId><artifactId>*</artifactId></exclusion>
 <exclusion><groupId>org.slf4j</groupId><artifactId>*</artifactId></exclusion>
 </exclusions></dependency>
@@ -29,7 +30,7 @@ const pluginDependency = `<dependency><groupId>%s</groupId><artifactId>%s</artif
 
 // storageDependency takes a module's test classes alone: the server has all that they need.
 const storageDependency = `<dependency><groupId>%s</groupId><artifactId>%s</artifactId><version>%s</version>
-<classifier>test</classifier><exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion>
+<classifier>%s</classifier><exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion>
 </exclusions></dependency>
 `
 
@@ -39,7 +40,7 @@ func (k *Kafka) TieredStorage(t testing.TB, dir string) map[string]string {
 	t.Helper()
 	libs := filepath.Join(filepath.Dir(k.libs), "tiered")
 	err := produceOnce(libs, func(to string) error {
-		return copyJars([]string{"org.apache.kafka:kafka-storage:" + k.Version}, storageDependency, to)
+		return copyJars([]string{"org.apache.kafka:kafka-storage:" + k.Version + ":test"}, storageDependency, to)
 	})
 	if err != nil {
 		t.Fatalf("NOT TESTED WITH TIERED STORAGE OF KAFKA %s: %v", k.Version, err)
