@@ -28,18 +28,21 @@ class Process:
         with _lock, contextlib.ExitStack() as on_failure:
             # Unlike a pipe, a file never fills up. It has no name, so nobody has to remove it.
             self._log = on_failure.enter_context(tempfile.TemporaryFile())
+            # The read end stays open here, so that a write to a broker that has exited raises no SIGPIPE.
+            read_end, write_end = os.pipe()
+            self._read_end = on_failure.enter_context(os.fdopen(read_end, "rb", 0))
+            self._input = on_failure.enter_context(os.fdopen(write_end, "wb", 0))
             self._process = subprocess.Popen(
                 [*command, "--temporary"] if temporary else command,
                 bufsize=0,
-                stdin=subprocess.PIPE,
+                stdin=self._read_end,
                 stdout=subprocess.PIPE,
                 stderr=self._log,
                 env=environment(),
                 start_new_session=True,
             )
-            assert self._process.stdin
             assert self._process.stdout
-            self._input, self._output = self._process.stdin, self._process.stdout
+            self._output = self._process.stdout
             _running.add(self)
             on_failure.pop_all()
 
@@ -63,7 +66,7 @@ class Process:
                 return 0
             _running.remove(self)
             # A line also arrives if a child that C code has forked holds the pipe open.
-            with self._input, contextlib.suppress(BrokenPipeError):
+            with self._input, self._read_end:
                 self._input.write(b"\n")
         with self._output, self._log:
             status = self._process.wait()
@@ -75,7 +78,7 @@ class Process:
     def disown(self) -> None:
         """Leave the broker to the parent, after a fork."""
         _running.remove(self)
-        for file in (self._input, self._output, self._log):
+        for file in (self._input, self._read_end, self._output, self._log):
             file.close()
         self._process.poll()  # finds that the broker is no child of this process, so Popen gives no warning
 

@@ -5,6 +5,7 @@ import os
 import signal
 import socket
 import subprocess
+import sys
 import tempfile
 import warnings
 from collections.abc import Iterator
@@ -105,6 +106,15 @@ def test_stop_reports_a_crash() -> None:
     with pytest.raises(BrokerError, match=r"did not stop cleanly \(exit status 137\)"):
         broker.stop()
     broker.stop()
+
+
+def test_a_failed_start_raises_no_sigpipe() -> None:
+    script = (
+        "import signal, tidemark_kafka; signal.signal(signal.SIGPIPE, signal.SIG_DFL); "
+        "tidemark_kafka.Broker({'num.partitions': 'many'}).start()"
+    )
+    result = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=False)
+    assert "Invalid value many" in result.stderr
 
 
 def test_a_long_log_blocks_nothing() -> None:
