@@ -42,6 +42,21 @@ type keptDir struct {
 	path    string
 	remove  func() // may be called more than once
 	removed atomic.Bool
+	// files is held during a probe and during the removal, which would fail if the probe added a file.
+	files locks.Mutex
+}
+
+// lacksRoom probes the partition directory itself, because it may be a link to another disk.
+func (f *keptDir) lacksRoom(fsys vfs.FS) bool {
+	f.files.Lock()
+	defer f.files.Unlock()
+	return commitlog.NoRoomToOpen(fsys, f.path)
+}
+
+func (f *keptDir) removeFiles(fsys vfs.FS) error {
+	f.files.Lock()
+	defer f.files.Unlock()
+	return removePartitionDir(fsys, f.path)
 }
 
 // keepDeleted removes the directory of a deleted partition after tidemark.deleted.topics.keep.ms, or as soon as its
@@ -84,7 +99,7 @@ func (m *Manager) removeLater(d *directory, tp kafka.TopicPartition, partitionDi
 	place := k.waiting.PushBack(f)
 	f.remove = sync.OnceFunc(func() {
 		m.retractDeleted(d, tp)
-		if err := removePartitionDir(m.opts.FS, partitionDir); err != nil {
+		if err := f.removeFiles(m.opts.FS); err != nil {
 			m.fail(d, fmt.Errorf("remove deleted partition: %w", err))
 		}
 		f.removed.Store(true)
@@ -136,8 +151,7 @@ func (m *Manager) freeOldest(partitionDirs []*keptDir, rejected bool, bytes int6
 			continue
 		}
 		// The free bytes do not show that inodes or a quota have run out.
-		if !m.isShortOfSpace(f.dir.path, bytes) &&
-			(!rejected && !f.dir.full.Load() || !commitlog.NoRoomToOpen(m.opts.FS, f.path)) {
+		if !m.isShortOfSpace(f.dir.path, bytes) && (!rejected && !f.dir.full.Load() || !f.lacksRoom(m.opts.FS)) {
 			hasRoom[f.dir] = true
 			continue
 		}

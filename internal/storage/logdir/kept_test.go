@@ -2,12 +2,15 @@ package logdir
 
 import (
 	"slices"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
 )
 
 // byDelay is a scheduler that runs the tasks with a given delay when a test says so.
@@ -87,5 +90,37 @@ func TestMakeRoomRemovesDeletedDirsOnlyIfNoFileFits(t *testing.T) {
 			t.Errorf("full %v: folders %v", full, names(t, disk, "/data"))
 		}
 		disk.rejected = "/a-0"
+	}
+}
+
+func TestMakeRoomDuringRemovalKeepsDirectoryOnline(t *testing.T) {
+	var s *Manager
+	var producer sync.WaitGroup
+	probing, removed := make(chan struct{}), make(chan struct{})
+	disk := faultfs.Wrap(stoppedDisk(t, 1), faultfs.Func(func(op faultfs.Op, name string) error {
+		switch {
+		case op == faultfs.Remove && strings.HasSuffix(name, "-delete"):
+			producer.Go(func() { s.MakeRoom(1) })
+			select {
+			case <-probing:
+			case <-time.After(100 * time.Millisecond): // a probe that waits for the removal gives no signal
+			}
+		case op == faultfs.WriteAt && strings.Contains(name, "-delete/probe-0"):
+			close(probing)
+			<-removed
+		}
+		return nil
+	}))
+	timers := &byDelay{tasks: map[time.Duration][]func(){}}
+	o := testOptions(disk, timers, "/data")
+	s = openManager(t, o)
+	log, err := s.Log(partitionA)
+	succeed(t, err, s.Delete(partitionA))
+	timers.run(o.Settings.DeleteDelay)
+	close(removed)
+	producer.Wait()
+	succeed(t, s.checkOnline(kafka.ZeroUUID))
+	if exists(t, disk, log.Dir()) {
+		t.Errorf("%s was not removed", log.Dir())
 	}
 }
