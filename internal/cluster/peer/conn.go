@@ -21,8 +21,12 @@ import (
 	"tidemark/internal/kafka/protocol"
 )
 
-// maxIdle is shorter than the default of connections.max.idle.ms, after which the other node closes a connection.
-const maxIdle = 9 * time.Minute
+const (
+	// maxIdle is shorter than the default of connections.max.idle.ms, after which the other node closes a connection.
+	maxIdle = 9 * time.Minute
+	// checkAfterIdle saves busy connections the system call that detects whether the other node has closed them.
+	checkAfterIdle = 100 * time.Millisecond
+)
 
 // Dialer holds the settings for connections to one listener of the other nodes.
 type Dialer struct {
@@ -113,7 +117,7 @@ func (c *Conn) prepare(ctx context.Context) (err error) {
 	if err := c.life.Err(); err != nil {
 		return err
 	}
-	if s := c.socket; s != nil && c.dialer.Clock().Sub(s.used) < maxIdle && s.reauthenticate(ctx) == nil {
+	if s := c.socket; s != nil && s.reusable() && s.reauthenticate(ctx) == nil {
 		return nil
 	}
 	c.disconnect()

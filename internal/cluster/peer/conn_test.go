@@ -105,6 +105,23 @@ func TestReconnectsButNeverRepeats(t *testing.T) {
 	l.expect(net.ErrClosed, "")
 }
 
+func TestIdleConnectionIsReusedUnlessClosed(t *testing.T) {
+	l := newLink(t, Dialer{}, scripted.Usual)
+	l.expect(nil, "ApiVersions Metadata")
+	l.now = l.now.Add(time.Minute)
+	l.expect(nil, "Metadata")
+
+	// The scripted node closes the connection when its input ends.
+	if err := l.socket.tcp.(*net.TCPConn).CloseWrite(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := l.socket.reader.ReadByte(); err == nil {
+		t.Fatal("the node did not close the connection")
+	}
+	l.now = l.now.Add(time.Minute)
+	l.expect(nil, "ApiVersions Metadata")
+}
+
 func TestSecurityProtocolHintOnlyOnNewConnections(t *testing.T) {
 	var disconnect atomic.Bool
 	l := newLink(t, Dialer{}, func(req kmsg.Request) kmsg.Response {

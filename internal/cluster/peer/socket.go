@@ -5,9 +5,11 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"net"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -58,6 +60,28 @@ func (d *Dialer) open(ctx context.Context, address string, timeout time.Duration
 
 // close skips the TLS close_notify alert, because writing to an unresponsive node can block.
 func (s *socket) close() { _ = s.tcp.Close() }
+
+// reusable reports whether the socket can take another request. If not, the caller must close it.
+func (s *socket) reusable() bool {
+	idle := s.Clock().Sub(s.used)
+	return idle < checkAfterIdle || idle < maxIdle && !s.closedByPeer()
+}
+
+// closedByPeer reads without blocking. No response is pending, so any data is taken for a TLS close_notify alert.
+func (s *socket) closedByPeer() (closed bool) {
+	conn, ok := s.tcp.(syscall.Conn)
+	if !ok {
+		return false
+	}
+	raw, err := conn.SyscallConn()
+	if err == nil {
+		err = raw.Control(func(fd uintptr) {
+			_, err := syscall.Read(int(fd), s.scratch[:1])
+			closed = !errors.Is(err, syscall.EAGAIN)
+		})
+	}
+	return closed || err != nil
+}
 
 func (s *socket) encrypt(ctx context.Context) error {
 	if s.TLS == nil {
