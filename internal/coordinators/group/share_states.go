@@ -48,6 +48,7 @@ func (g *shareGroup) assignable(image *metadata.Image, topics []string) []kafka.
 
 // missingStates returns the partitions to initialize now, and reports whether others are still being initialized. A
 // pending initialization is repeated after the retry interval, because the coordinator that started it may have failed.
+// A new coordinator waits too, because a late request of the previous one would reset a partition that is in use.
 func (g *shareGroup) missingStates(image *metadata.Image, topics []string) (missing []ShareStart, waits bool) {
 	ageMs := g.m.host.NowMs() - g.statesMs
 	recent := ageMs >= 0 && ageMs < g.m.o.Config().ShareRetryMs
