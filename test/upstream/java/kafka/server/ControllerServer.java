@@ -1,11 +1,15 @@
 package kafka.server;
 
+import com.yammer.metrics.core.UncleanElections;
+import java.io.IOException;
+import java.util.Properties;
 import java.util.concurrent.CompletableFuture;
 import kafka.network.SocketServer;
 import kafka.raft.KafkaRaftManager;
 import org.apache.kafka.controller.Controller;
 import org.apache.kafka.metadata.KafkaConfigSchema;
 import org.apache.kafka.metadata.bootstrap.BootstrapMetadata;
+import org.apache.kafka.metadata.properties.PropertiesUtils;
 import scala.Option;
 import tidemark.upstream.Interfaces;
 import tidemark.upstream.Node;
@@ -22,9 +26,20 @@ public final class ControllerServer {
         node.bootstrapWith(features);
     }
 
-    public void startup() {
+    public void startup() throws IOException {
+        if (node.config().quorumConfig().voters().isEmpty()) {
+            storeDirectoryId();
+        }
+        UncleanElections.register(node);
         port.complete(node.port(node.config().controllerListenerNames().get(0)));
         node.start();
+    }
+
+    /** To simulate a replaced disk, a test formats with one directory id and passes another in memory. */
+    private void storeDirectoryId() throws IOException {
+        String directory = node.config().metadataLogDir();
+        Properties identity = shared.metaPropsEnsemble().logDirProps().get(directory).toProperties();
+        PropertiesUtils.writePropertiesFile(identity, directory + "/meta.properties", false);
     }
 
     public SocketServer socketServer() {

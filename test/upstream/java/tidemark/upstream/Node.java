@@ -28,6 +28,8 @@ import scala.jdk.javaapi.CollectionConverters;
 
 /** One Tidemark process, in the place of a test's Kafka node. */
 public final class Node {
+    public static final int ADMIN_PORT = 27000; // Each JVM has its own network namespace.
+
     private static final List<Node> ALL = new CopyOnWriteArrayList<>();
     private static final long POLL_MS = 20;
 
@@ -72,6 +74,10 @@ public final class Node {
     public boolean isRunning() { return process != null && process.isAlive(); }
 
     Map<Integer, InetSocketAddress> voters() { return Unchecked.call(voters::get); }
+
+    public boolean servesMetrics() {
+        return isController() && Runner.isRunning("org.apache.kafka.server.UncleanLeaderElectionTest");
+    }
 
     /** A single node keeps its controller listener closed, as users run it, until a test asks for that port. */
     boolean isSingle() {

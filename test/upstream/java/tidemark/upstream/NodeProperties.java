@@ -48,7 +48,7 @@ final class NodeProperties {
         if (!props.containsKey("log.dir")) {
             props.putIfAbsent("log.dirs", node.config().metadataLogDir());
         }
-        props.put("tidemark.admin.listener", "");
+        props.put("tidemark.admin.listener", node.servesMetrics() ? "127.0.0.1:" + Node.ADMIN_PORT : "");
         props.put("tidemark.api.versions", "kafka");
         props.put("tidemark.oauth.unsecured", "true");
         if (node.isCombined() && !node.isSingle()) {
