@@ -48,7 +48,7 @@ jobs:
           init-shell: none
           micromamba-binary-path: /usr/local/bin/micromamba
       - name: Install what the tests need
-        run: .ci/install
+        run: .ci/install "$ARGUMENTS"
       - name: make ${{ inputs.arguments }}
         shell: bash
         run: |

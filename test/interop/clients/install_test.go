@@ -76,3 +76,16 @@ func nodeClient(t *testing.T, addr string) *exec.Cmd {
 	cmd.Env = append(os.Environ(), "MODULES="+dir, "KAFKAJS_NO_PARTITIONER_WARNING=1")
 	return cmd
 }
+
+// rustClient is Confluent's Rust client, whose program is in the directory rust.
+func rustClient(t *testing.T, addr string) *exec.Cmd {
+	t.Helper()
+	dir := filepath.Join(clients.CacheDir(t), "rust")
+	build := exec.Command("env", "PATH="+os.Getenv("PATH")+":"+must.Value(os.UserCacheDir())+"/tidemark-rust/bin",
+		"cargo", "build", "--quiet", "--target-dir", dir)
+	build.Dir = "rust"
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("cargo build, which needs Rust 1.95 (see .ci/install): %v\n%s", err, out)
+	}
+	return exec.Command(filepath.Join(dir, "debug", "driver"), addr)
+}

@@ -56,4 +56,9 @@ var libraries = []clients.Library{
 		Name: "kafka-go", Title: "kafka-go (Go)", Start: goClient("kafka-go"), Codecs: clients.AllCodecs,
 		Assignors: clients.ClassicAssignors("range", "roundrobin"), HidesAssignment: true,
 	},
+	{
+		Name: "rust", Title: "confluent-kafka (Rust)", Start: rustClient, Codecs: clients.AllCodecs,
+		Assignors:  []clients.Assignor{{Protocol: "consumer", Name: "uniform"}, {Protocol: "consumer", Name: "range"}},
+		Idempotent: true, Transactions: true, Static: []string{"consumer"}, Pattern: []string{"consumer"},
+	},
 }
