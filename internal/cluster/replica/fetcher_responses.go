@@ -112,7 +112,11 @@ func (f *fetcher) handlePartition(state *fetchState, a *kmsg.FetchResponseTopicP
 			f.scheduleNext(state, state.partition.backfill(state.at, d))
 			return
 		}
-		f.checkExpiry(state, d, &a.UnknownTags)
+		if state.at.end >= d.highWatermark {
+			state.absence = noAbsence
+		} else {
+			f.checkExpiry(state, d, protocol.Expiry(&a.UnknownTags))
+		}
 		if len(d.batches) > 0 && (state.at.lastEpoch != state.at.leaderEpoch || state.partition.defersFlushes()) {
 			f.pendingAppends = append(f.pendingAppends, pendingAppend{to: state, fetchedData: d})
 			return

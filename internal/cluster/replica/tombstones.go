@@ -4,8 +4,6 @@ import (
 	"math"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/storage/commitlog"
 )
@@ -37,18 +35,14 @@ const (
 
 // checkExpiry warns if a response skips offsets that may have held a tombstone or marker that the follower needs. The
 // replica inherits the leader's bounds for those offsets.
-func (f *fetcher) checkExpiry(state *fetchState, d fetchedData, tags *kmsg.Tags) {
+func (f *fetcher) checkExpiry(state *fetchState, d fetchedData, reported *protocol.ExpiryBounds) {
 	p := state.partition
-	if state.at.end >= d.highWatermark {
-		state.absence = noAbsence
-		return
-	}
 	log, err := p.Log()
 	if err != nil || state.at.tiered {
 		return
 	}
 	var leader commitlog.ExpiryBounds
-	if reported := protocol.Expiry(tags); reported != nil {
+	if reported != nil {
 		leader = commitlog.ExpiryBounds(*reported)
 	} else if log.Config().CleanupPolicy.Compact() {
 		leader.Unknown = math.MaxInt64
