@@ -41,11 +41,12 @@ func backUpOrders(t *testing.T, keyBytes int) backup.Dir {
 			if producer := rng.Int64N(4); producer > 0 {
 				o.ProducerID, o.ProducerEpoch, o.Transactional = producer, 0, true
 			}
-			if i == 140 {
+			switch i {
+			case 140:
 				if part.PlainEnd = next; run > 0 {
 					c.ExpectPointFrom(next)
 				}
-			} else if i == 146 {
+			case 146:
 				part.End = next
 			}
 			if o.Transactional && rng.IntN(8) == 0 {

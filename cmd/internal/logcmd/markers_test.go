@@ -106,7 +106,7 @@ func TestMarkersWithOldAndMissingSummaries(t *testing.T) {
 	_, fingerprint, err := summary.Read(bytes.NewReader(content), int64(len(content)))
 	must.Succeed(t, err)
 	for _, b := range offlinetest.Batches(must.Value(os.ReadFile(n.files("day-0/*.log")[0]))) {
-		one := summary.BatchOf(b.Header, int64(b.Pos))
+		one := summary.BatchOf(b.Header, b.Pos)
 		one.Smallest, one.Marker = b.Header.BaseTimestamp, false // as before data format 7
 		old.Add(one)
 	}

@@ -235,7 +235,7 @@ func newTieredPair(t *testing.T, seed uint64) *tieredPair {
 	rng := rand.New(rand.NewPCG(seed, 7))
 	traffic, batches, size := newTraffic(rng), 400, int32(12<<10)
 	traffic.sizes, traffic.txnBatches = allBatchSizes[2*rng.IntN(2)], 0 // tieredPair.write adds the transactions
-	if seed%3 == 0 { // long enough for a lookup to leap
+	if seed%3 == 0 {                                                    // long enough for a lookup to leap
 		traffic.sizes, batches, size = allBatchSizes[2], 2500, 700<<10
 	}
 	options := func() Options { return tierOptions(size+rng.Int32N(size), pick[int32](rng, 100, 4096)) }
