@@ -46,11 +46,7 @@ func newWorkload(t *testing.T, c *cluster) *workload {
 	// This topic has no retention, so with the short log.roll.ms its segments would look like a leak in the heap.
 	eventually.NoError(t, func() error {
 		week := []kadm.AlterConfig{{Name: "segment.ms", Value: new("604800000")}}
-		altered, err := w.admin.AlterTopicConfigs(ctx, week, "__remote_log_metadata")
-		if err != nil {
-			return err
-		}
-		return altered[0].Err
+		return errOf(w.admin.AlterTopicConfigs(ctx, week, "__remote_log_metadata"))
 	})
 	for _, options := range [][]kgo.Opt{
 		{kgo.ConsumerGroup("steady-classic"), kgo.ConsumeRegex(), kgo.ConsumeTopics("^"+cyclePrefix+".*", "^events$"),
@@ -95,8 +91,6 @@ func (w *workload) cycle(parent context.Context) map[string]error {
 	results["delete"] = w.deleteLeftovers(parent)
 	return results
 }
-
-func errOf[T any](_ T, err error) error { return err }
 
 func (w *workload) create(ctx context.Context, topic, policy string, replicas int16) error {
 	configs := map[string]*string{"cleanup.policy": &policy, "retention.ms": new("25000"), "segment.ms": new("1000")}
@@ -255,8 +249,9 @@ func (w *workload) moves(ctx context.Context, name string) error {
 }
 
 func (w *workload) reads(ctx context.Context, name string) error {
+	_, err := w.admin.Metadata(ctx, "unknown-"+name) // the topic's error is expected
 	return errors.Join(errOf(w.admin.ListOffsetsAfterMilli(ctx, time.Now().UnixMilli()-15000, name, "events", "table")),
-		errOf(w.admin.DescribeAllLogDirs(ctx, nil)), errOf(w.admin.Metadata(ctx, "unknown-"+name)))
+		errOf(w.admin.DescribeAllLogDirs(ctx, nil)), err)
 }
 
 func (w *workload) pages(ctx context.Context, name string) (err error) {
