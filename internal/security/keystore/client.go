@@ -33,6 +33,7 @@ func NewClient(settings Settings, read ReadFile, clock func() time.Time) (*Clien
 	if err := m.chooseProtocols(); err != nil {
 		return nil, err
 	}
+	m.settings = nil // or each open connection would retain its own version of all configs of the node
 	_, set := settings(hostCheck)
 	return &Client{tlsMaterial: m, checksHost: !set || settings.has(hostCheck)}, nil
 }
