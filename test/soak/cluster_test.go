@@ -91,6 +91,7 @@ func startCluster(t *testing.T) *cluster {
 		settings[prefix+"min.session.timeout.ms"], settings[prefix+"session.timeout.ms"] = "8000", "8000"
 	}
 	settings["rsm.config.storage.root"] = c.bucket
+	settings["tidemark.remote.cache.bytes"] = fmt.Sprint(remoteCacheBytes)
 	settings["tidemark.admin.token.file"] = certs.File(t, []byte(c.token))
 
 	var voters []string

@@ -29,11 +29,14 @@ const (
 
 func TestSoak(t *testing.T) {
 	w := newWorkload(t, startCluster(t))
+	w.createArchive(t)
 	warmUp, pause := *duration/6, min(expiryTime, *duration/8)
 	w.run(t, warmUp)
+	w.fillRemoteCaches(t)
 	first, firstCycle := w.sampleIdle(t, pause), w.cycles
 	t.Logf("after the warm-up: %v", first)
 	w.run(t, *duration-warmUp)
+	w.fillRemoteCaches(t)
 	last := w.sampleIdle(t, pause)
 	// A busy machine delays expiry, whereas a leak remains.
 	for began := time.Now(); len(violations(first, last)) > 0 && time.Since(began) < proc.Timeout; {
