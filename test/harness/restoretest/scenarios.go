@@ -36,7 +36,7 @@ func (f *Fixture) DeleteUnderGroup() {
 	f.BackUp()
 	f.Delete("orders")
 	f.BackUp()
-	f.Expect(ctx, 0, "list --json", `"state":"deleted or excluded","points":[1]`)
+	f.Expect(ctx, 0, "list --json --topic orders", `"state":"deleted or excluded","points":[1]`)
 
 	const flags = "--topic orders --group billing"
 	f.Restore(1, flags, `"billing" is active`, "would: create topic orders with 3 partitions", "would: copy 14 records",
