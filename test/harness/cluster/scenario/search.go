@@ -24,7 +24,7 @@ import (
 )
 
 // SearchSettings are the broker settings for [SearchesOfChangingLogs].
-var SearchSettings = map[string]string{"log.cleaner.backoff.ms": "200"}
+var SearchSettings = map[string]string{"log.cleaner.backoff.ms": "200", "log.retention.check.interval.ms": "1000"}
 
 const (
 	searchKeys = 200
