@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"tidemark/test/harness/must"
 	"tidemark/tidemarktest"
 )
 
@@ -23,6 +24,7 @@ func TestBackupRestoreCommand(t *testing.T) {
 	if err != nil || status != 0 {
 		t.Fatal(err, text)
 	}
+	foreign := must.Value(os.Stat("new/lost+found"))
 	const controller = "node.id=9\nprocess.roles=controller\nlisteners=CONTROLLER://localhost:9093\n"
 	mustWrite(t, "static", []byte(controller+"controller.quorum.voters=9@localhost:9093"))
 	mustWrite(t, "dynamic", []byte(controller+"controller.quorum.bootstrap.servers=localhost:9093"))
@@ -65,6 +67,11 @@ func TestBackupRestoreCommand(t *testing.T) {
 			t.Errorf("%s: got status %d, want %d and %q:\n%s%s", c.flags, status, c.status, c.text, out, errs)
 		}
 	}
+	kept := must.Value(os.Stat("new/lost+found"))
+	if owner := kept.Sys().(*syscall.Stat_t).Uid; int(owner) != os.Geteuid() || kept.Mode() != foreign.Mode() {
+		t.Errorf("lost+found has changed to the owner %d and the mode %v", owner, kept.Mode())
+	}
+	must.Succeed(t, os.Remove("new/lost+found"))
 	eachPath(t, "new", func(path string, info fs.FileInfo) error {
 		if owner := info.Sys().(*syscall.Stat_t).Uid; int(owner) != uid || path != "new" && info.Mode()&0o007 != 0 {
 			t.Errorf("%s has the owner %d and the mode %v", path, owner, info.Mode())

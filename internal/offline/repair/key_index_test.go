@@ -56,7 +56,7 @@ func TestKeyIndexesOfKafkasLogs(t *testing.T) {
 			it, err := record.NewIterator(entry, record.IterOptions{})
 			for err == nil && it.Next() {
 				r := it.Record()
-				if r.Key == nil || r.Offset < log.StartOffset() {
+				if r.Key == nil || h.IsControl() || r.Offset < log.StartOffset() {
 					continue
 				}
 				formats[h.Magic] = true
