@@ -60,7 +60,12 @@ func TestFixtureDeletesOnlyWhatItCreated(t *testing.T) {
 		"--config config":               "",
 	} {
 		var out lockedBuffer
-		status := runFixture(t, strings.NewReader(""), &out, "--temporary "+args)
+		stdin, parent := io.Pipe()
+		if message == "" { // in the other cases, the broker could stop before it has found the mistake
+			must.Succeed(t, parent.Close())
+		}
+		status := runFixture(t, stdin, &out, "--temporary "+args)
+		must.Succeed(t, parent.Close())
 		if (status == 0) != (message == "") || !strings.Contains(out.String(), message) {
 			t.Errorf("%s: status %d, want %q in:\n%s", args, status, message, out.String())
 		}
