@@ -27,10 +27,12 @@ func connect(t *testing.T, addr string, more ...kgo.Opt) *kgo.Client {
 	return c
 }
 
-// traffic returns about n records over the last 22 hours, with a daily rhythm and a pause.
+// traffic returns about n records over the last 22 hours, with a daily rhythm and a pause. The other gaps are bounded,
+// because the bars depend on the time of day, and the narrow ones that the cases open must not be empty.
 func traffic(topic string, partition int32, n int, now time.Time) (records []*kgo.Record) {
 	random := rand.New(rand.NewPCG(1, uint64(partition)))
-	for hours := -22.0; hours < 0; hours += random.ExpFloat64() * 22 / float64(n) / (1 + 0.6*math.Sin(hours/3.2)) {
+	meanGap := 22 / float64(n)
+	for hours := -22.0; hours < 0; hours += (0.5 + random.Float64()) * meanGap / (1 + 0.6*math.Sin(hours/3.2)) {
 		if -9 < hours && hours < -8 {
 			continue
 		}
