@@ -55,6 +55,15 @@
 // A request that skips a segment needs no check. It uses the stored [Metadata], or else an estimate from the time index
 // (largest_estimate.go).
 //
+// The checks miss the following:
+//
+//   - A base offset that moved within a gap left by compaction, and wrong leader epochs in adjacent batches. A
+//     partition's only replica also misses both fields in its last batch after a crash.
+//   - Until the scrub runs, a .log file that was replaced by another with the same size and modification time.
+//   - A time index entry that points to a later batch with the same timestamp, while its page has no checksum.
+//   - After a restart, a changed first offset or last stable offset in a transaction index, unless a seal covers it
+//     (the first and last 32 KiB) or the first offset contradicts the batches of the segment.
+//
 // # Rebuilds
 //
 // If a check or confirmation fails, new indexes are built from the log in temporary files (index_rebuild.go,

@@ -12,6 +12,10 @@
 // startup, before it accepts writes or runs jobs: guard.go blocks writes and jobs, check.go compares, decision.go has
 // the rules, and takeover.go catches up.
 //
+// The comparison cannot tell an empty log from one whose files were lost. So if an uncleanly elected leader wrote no
+// catalog and all its records were deleted, the next leader continues after the discarded history, whose records above
+// the log start offset become readable again. No offset is reused.
+//
 // Another cluster may use the same objects. So each deletion needs a catalog.Deleter, which owner.go requests.
 //
 // Locks: Manager.mu is never held during I/O or a call into a replica. [Manager.RemoteLog] does not take it.
