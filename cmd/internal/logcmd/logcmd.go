@@ -103,7 +103,7 @@ func Command(env *cli.Env) *cobra.Command {
 	o := newOptions(env)
 	c := o.parentCommand(&cobra.Command{
 		Use:     "log COMMAND DIR...",
-		Short:   "Inspect, verify and repair log directories without a broker",
+		Short:   "Search records in files or a running cluster, and verify and repair logs",
 		Long:    logHelp,
 		Example: logExample,
 	})
