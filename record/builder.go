@@ -138,6 +138,7 @@ const maxVarintSize = 5
 // add writes a record of n bytes. A large record is written in parts, to avoid copying it.
 func (b *Builder) add(n int, tsDelta int64, offsetDelta int32, key, value []byte, headers []RecordHeader) error {
 	if n < packAt {
+		b.body.reserve(maxVarintSize + n)
 		b.body.buf = appendRecord(b.body.buf, tsDelta, offsetDelta, key, value, headers)
 		return b.body.pack()
 	}

@@ -60,13 +60,16 @@ type decompressor interface {
 	// reset starts on another body. A nil body only releases the previous one. strict is [IterOptions.Strict].
 	reset(src []byte, magic int8, strict bool) error
 	// next returns the next piece of output, or io.EOF at the end. The piece is never empty, and is valid until the next
-	// call. If it would exceed the given number of bytes, next returns ErrTooLarge.
-	next(left int64) ([]byte, error)
+	// call. If it would exceed left bytes, next returns ErrTooLarge. buf is the space for the piece. If that is less than
+	// the body's footprint specifies, next may return errShortBuffer.
+	next(buf []byte, left int64) ([]byte, error)
 	// ended reports whether next is already known to return io.EOF.
 	ended() bool
 	// irregular implements [Iterator.IrregularFraming] for the bytes read so far.
 	irregular() bool
 }
+
+var errShortBuffer = errors.New("the piece may need a larger buffer")
 
 // decompressors keeps the state of the codecs for reuse.
 var decompressors = [...]sync.Pool{
@@ -75,10 +78,6 @@ var decompressors = [...]sync.Pool{
 	LZ4:    {New: func() any { return new(lz4Reader) }},
 	Zstd:   {New: func() any { return new(zstdReader) }},
 }
-
-// maxRatio is the highest possible compression ratio of each codec. Deflate can encode 258 bytes in two bits, and lz4
-// 255 bytes in one byte. A zstd block of at least 4 bytes decompresses to at most 128 KiB.
-var maxRatio = [...]int64{None: 1, Gzip: 1032, Snappy: snappyMaxRatio, LZ4: lz4MaxRatio, Zstd: 32 << 10}
 
 func unknownCodec(c Codec) error {
 	return &CodecError{Codec: c, Err: errors.New("unknown compression type")}

@@ -15,8 +15,11 @@ const gzipMagic = "\x1f\x8b"
 // gzipPiece is how much is decompressed at a time.
 const gzipPiece = 16 << 10
 
-// gzipMemory is the memory for the deflate window, the decoding tables and the output buffer.
-const gzipMemory = 96 << 10
+// gzipState is the memory for the deflate window and the decoding tables.
+const gzipState = 80 << 10
+
+// gzipMaxRatio is the highest possible compression ratio: deflate can encode 258 bytes in two bits.
+const gzipMaxRatio = 1032
 
 // gzipWriters has one pool for each level from 1 to 9. Index 0 is for the default level.
 var gzipWriters [gzip.BestCompression + 1]sync.Pool
@@ -69,7 +72,6 @@ func (e *gzipEncoder) add(dst, part []byte, last bool) ([]byte, error) {
 type gzipReader struct {
 	src      bytes.Reader
 	z        gzip.Reader
-	buf      []byte
 	strict   bool
 	trailing bool // bytes follow the first member
 }
@@ -94,14 +96,11 @@ func (g *gzipReader) ended() bool { return false }
 
 func (g *gzipReader) irregular() bool { return g.trailing }
 
-func (g *gzipReader) next(int64) ([]byte, error) {
-	if g.buf == nil {
-		g.buf = make([]byte, gzipPiece)
-	}
+func (g *gzipReader) next(buf []byte, _ int64) ([]byte, error) {
 	for {
-		n, err := g.z.Read(g.buf)
+		n, err := g.z.Read(buf)
 		if n > 0 {
-			return g.buf[:n], nil
+			return buf[:n], nil
 		}
 		if errors.Is(err, io.EOF) && g.src.Len() > 0 {
 			err = g.nextMember()

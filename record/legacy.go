@@ -48,8 +48,7 @@ func (it *Iterator) openSet() error {
 	whole := len(w.chunk) < minMemory
 	if whole {
 		if !w.own {
-			w.carry = append(w.carry[:0], w.chunk...)
-			w.chunk = w.carry
+			w.moveToCarry(int64(len(w.chunk)))
 		}
 		w.stop()
 	}

@@ -117,9 +117,9 @@ func (e *lz4Encoder) compress(level int, src []byte) ([]byte, error) {
 
 type lz4Reader struct {
 	rest     []byte
+	checksum []byte // of the last block; empty if the frame has no block checksums
 	flags    byte
 	maxBlock int
-	buf      []byte
 	strict   bool
 	content  lz4Content // used only if strict is set
 }
@@ -130,10 +130,7 @@ var errLZ4 = errors.New("not an lz4 frame that Kafka accepts")
 //
 // Like Kafka's Lz4BlockInputStream, it rejects dependent blocks, dictionaries and reserved bits.
 func (r *lz4Reader) reset(body []byte, magic int8, strict bool) error {
-	r.rest, r.strict, r.content = nil, strict, lz4Content{}
-	if cap(r.buf) > maxKeptCarry {
-		r.buf = nil
-	}
+	r.rest, r.checksum, r.strict, r.content = nil, nil, strict, lz4Content{}
 	if len(body) < 7 {
 		return io.ErrUnexpectedEOF
 	}
@@ -161,12 +158,44 @@ func (r *lz4Reader) reset(body []byte, magic int8, strict bool) error {
 	return nil
 }
 
-// lz4Memory returns the size of the largest block that a body may have.
-func lz4Memory(body []byte) int64 {
-	if len(body) <= 5 || body[5]>>4 < 4 || body[5]>>4 > 7 {
-		return 0 // reset rejects this body
+func lz4Footprint(body []byte) (f footprint) {
+	var r lz4Reader
+	if r.reset(body, 0, false) != nil {
+		return f
 	}
-	return int64(min(lz4BlockSize<<(2*(body[5]>>4-4)), lz4MaxRatio*len(body)))
+	for {
+		block, plain, err := r.block()
+		if err != nil {
+			return f
+		}
+		size := int64(len(block))
+		if !plain { // an uncompressed block needs no buffer
+			size = int64(r.maxOutput(block))
+			f.piece = max(f.piece, size)
+		}
+		f.content += size
+	}
+}
+
+// maxOutput returns an upper bound on the decompressed size of a block.
+func (r *lz4Reader) maxOutput(block []byte) int { return min(r.maxBlock, lz4MaxRatio*(len(block)+1)) }
+
+// estimateLZ4Piece returns a buffer size of at most limit that is likely to be enough. A block does not state its size,
+// and Go's clients declare a maximum of 4 MiB even for small batches. Measuring a block takes as long as decoding it,
+// so the estimate extrapolates from its start.
+func estimateLZ4Piece(body []byte, limit int64) int64 {
+	const minSample, sampleDivisor, marginDivisor = 1 << 10, 16, 3
+	var r lz4Reader
+	if limit <= lz4BlockSize || r.reset(body, 0, false) != nil {
+		return limit
+	}
+	block, plain, err := r.block()
+	if err != nil || plain {
+		return limit
+	}
+	s := scanLZ4Block(block, max(minSample, len(block)/sampleDivisor))
+	size := int64(s.output) * int64(len(block)) / int64(s.input)
+	return min(max(size+size/marginDivisor, lz4BlockSize), limit)
 }
 
 // ended returns false if the end of the frame is invalid, so that next reports the error.
@@ -178,8 +207,8 @@ func (r *lz4Reader) irregular() bool {
 	return len(r.rest) != r.trailerSize() || binary.LittleEndian.Uint32(r.rest) != 0
 }
 
-func (r *lz4Reader) next(left int64) ([]byte, error) {
-	piece, err := r.decodeBlock(left)
+func (r *lz4Reader) next(buf []byte, left int64) ([]byte, error) {
+	piece, err := r.decodeBlock(buf, left)
 	if r.strict {
 		r.content.add(piece)
 		if errors.Is(err, io.EOF) {
@@ -189,11 +218,14 @@ func (r *lz4Reader) next(left int64) ([]byte, error) {
 	return piece, err
 }
 
-func (r *lz4Reader) decodeBlock(left int64) ([]byte, error) {
+func (r *lz4Reader) decodeBlock(buf []byte, left int64) ([]byte, error) {
 	for {
 		block, plain, err := r.block()
 		if err != nil {
 			return nil, err
+		}
+		if len(r.checksum) > 0 && binary.LittleEndian.Uint32(r.checksum) != xxHash32(block) {
+			return nil, errors.New("lz4 block checksum is wrong")
 		}
 		if plain {
 			if len(block) == 0 {
@@ -201,31 +233,23 @@ func (r *lz4Reader) decodeBlock(left int64) ([]byte, error) {
 			}
 			return block, nil
 		}
-		n, err := r.uncompress(block)
+		limit := r.maxOutput(block)
+		n, err := lz4.UncompressBlock(block, buf[:min(len(buf), limit)])
+		if err != nil && len(buf) < limit { // the library reports a short buffer like corruption
+			return nil, errShortBuffer
+		}
 		if err != nil {
 			return nil, err
 		}
-		if r.strict && (n == 0 || !validLZ4BlockEnd(block, r.maxBlock-n)) { // Java's consumer stops at an empty block
+		// Java's consumer stops at an empty block.
+		if r.strict && (n == 0 || !validLZ4BlockEnd(block, buf[:n], r.maxBlock-n)) {
 			return nil, errors.New("lz4 block does not end with enough literals")
 		}
 		if int64(n) > left {
 			return nil, ErrTooLarge
 		}
 		if n > 0 {
-			return r.buf[:n], nil
-		}
-	}
-}
-
-// uncompress decodes a block into r.buf, which grows only as needed. A block does not state its size, and Go's clients
-// declare a maximum of 4 MiB even for small batches. The library reports a short buffer like corruption.
-func (r *lz4Reader) uncompress(block []byte) (int, error) {
-	const growth = 4
-	limit := min(r.maxBlock, lz4MaxRatio*len(block)+lz4MaxRatio)
-	for size := max(cap(r.buf), lz4BlockSize, growth*len(block)); ; size *= growth {
-		r.buf = grow(r.buf[:0], min(size, limit))
-		if n, err := lz4.UncompressBlock(block, r.buf); err == nil || size >= limit {
-			return n, err
+			return buf[:n], nil
 		}
 	}
 }
@@ -250,10 +274,6 @@ func (r *lz4Reader) block() (block []byte, plain bool, err error) {
 	if end > len(r.rest) {
 		return nil, false, io.ErrUnexpectedEOF
 	}
-	block = r.rest[4 : 4+n]
-	if end > 4+n && binary.LittleEndian.Uint32(r.rest[4+n:]) != xxHash32(block) {
-		return nil, false, errors.New("lz4 block checksum is wrong")
-	}
-	r.rest = r.rest[end:]
+	block, r.checksum, r.rest = r.rest[4:4+n], r.rest[4+n:end], r.rest[end:]
 	return block, word&lz4Plain != 0, nil
 }

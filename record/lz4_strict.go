@@ -51,35 +51,3 @@ func (r *lz4Reader) checkEnd() error {
 	}
 	return nil
 }
-
-// validLZ4BlockEnd reports whether the last match of a block is followed by 5 literals, and starts 12 bytes before the
-// end of the decoder's buffer. spare is the part of that buffer that the block leaves unused.
-func validLZ4BlockEnd(block []byte, spare int) bool {
-	const offsetSize, minMatch, minLiterals, minTail, extended = 2, 4, 5, 12, 15
-	for at, match := 0, 0; at < len(block); {
-		token := int(block[at])
-		at++
-		literals := token >> 4
-		if literals == extended {
-			literals, at = extendLZ4Length(block, at, literals)
-		}
-		if at += literals; at >= len(block) {
-			return match == 0 || literals >= minLiterals && match+literals+spare >= minTail
-		}
-		at += offsetSize
-		if match = minMatch + token&extended; match == minMatch+extended {
-			match, at = extendLZ4Length(block, at, match)
-		}
-	}
-	return false
-}
-
-// extendLZ4Length adds bytes to a length, up to and including the first one below 255.
-func extendLZ4Length(block []byte, at, length int) (total, next int) {
-	for ; at < len(block); at++ {
-		if length += int(block[at]); block[at] < 255 {
-			break
-		}
-	}
-	return length, at + 1
-}

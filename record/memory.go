@@ -20,21 +20,31 @@ const (
 
 // DecompressorBytes returns the memory that decompressing the batch needs for the codec's state and buffers. It reads
 // only the headers of frames and blocks.
-func (b Batch) DecompressorBytes() int64 { return memoryOf(b.Codec(), b.Body()) }
+func (b Batch) DecompressorBytes() int64 {
+	f := footprintOf(b.Codec(), b.Body())
+	return f.state + f.piece
+}
 
-// memoryOf returns the memory that the codec needs for its state and buffers while it decodes body.
-func memoryOf(c Codec, body []byte) int64 {
+// footprint holds the upper bounds that follow from the headers of a body's frames and blocks. It may be zero for an
+// invalid body, whose error the decompressor reports.
+type footprint struct {
+	state   int64 // memory of the decompressor itself
+	piece   int64 // size of one piece of output
+	content int64 // size of all pieces together
+}
+
+func footprintOf(c Codec, body []byte) footprint {
 	switch c {
 	case Gzip:
-		return gzipMemory
+		return footprint{state: gzipState, piece: gzipPiece, content: gzipMaxRatio * int64(len(body))}
 	case Snappy:
-		return snappyMemory(body)
+		return snappyFootprint(body)
 	case LZ4:
-		return lz4Memory(body)
+		return lz4Footprint(body)
 	case Zstd:
-		return zstdMemory(body)
+		return zstdFootprint(body)
 	}
-	return 0
+	return footprint{}
 }
 
 // acquireMemory acquires memory for the decompressor and for a record of the given size. It holds no memory while it
@@ -47,7 +57,7 @@ func (w *window) acquireMemory(room int64) error {
 	if m, ok := w.memory.(interface{ Most() int64 }); ok && room > m.Most() {
 		return ErrTooLarge
 	}
-	n := w.state + max(room, minMemory)
+	n := w.state + pooledSize(w.pieceSize) + pooledSize(max(room, minMemory))
 	w.releaseMemory()
 	w.memory.Acquire(n)
 	w.held = n

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"runtime"
 	"testing"
+	"weak"
 )
 
 // ledger is a Memory that only counts.
@@ -125,4 +127,31 @@ func TestMemoryGrowsWithRecords(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestSizeClasses(t *testing.T) {
+	last := int64(-1)
+	for want := range sizeClasses {
+		class, size := sizeClass(last + 1)
+		if again, same := sizeClass(size); class != want || again != want || same != size || size <= last {
+			t.Fatalf("%d bytes get class %d with %d bytes, and those get class %d", last+1, class, size, again)
+		}
+		last = size
+	}
+	if class, size := sizeClass(last + 1); class != -1 || size != last+1 {
+		t.Errorf("%d bytes get class %d with %d bytes", last+1, class, size)
+	}
+}
+
+func TestLargeIdleBufferIsNotLiveMemory(t *testing.T) {
+	var it Iterator
+	if err := it.Reset(oneRecord(t, Zstd, 2*maxIdleBytes), IterOptions{Memory: new(ledger)}); err != nil || !it.Next() {
+		t.Fatal(it.Err())
+	}
+	value := weak.Make(&it.Record().Value[0])
+	it.Close()
+	if runtime.GC(); value.Value() != nil {
+		t.Error("the buffer survived a garbage collection")
+	}
+	runtime.KeepAlive(&it)
 }

@@ -33,6 +33,14 @@ func (p *packer) reset(next packer) {
 // plain returns the size of the body before compression.
 func (p *packer) plain() int64 { return p.flushed + int64(len(p.buf)-p.head) }
 
+// reserve makes room for n more bytes in buf. It doubles the capacity up to the size at which buf is compressed,
+// because the small steps of append would allocate five times the final size.
+func (p *packer) reserve(n int) {
+	if need := len(p.buf) + n; need > cap(p.buf) && need <= packAt+packUnit {
+		p.buf = append(make([]byte, 0, min(max(need, 2*cap(p.buf)), packAt+packUnit)), p.buf...)
+	}
+}
+
 // write appends to the body. A caller that appends to buf directly must call pack afterwards.
 func (p *packer) write(b []byte) error {
 	for len(b) > 0 {

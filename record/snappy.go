@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 
+	reference "github.com/golang/snappy"
 	"github.com/klauspost/compress/s2"
 	"github.com/klauspost/compress/snappy"
 )
@@ -50,14 +51,10 @@ type snappyReader struct {
 	bare         bool
 	strict       bool
 	concatenated bool
-	buf          []byte
 }
 
 func (s *snappyReader) reset(body []byte, _ int8, strict bool) error {
 	s.rest, s.bare, s.strict, s.concatenated = body, false, strict, false
-	if cap(s.buf) > maxKeptCarry {
-		s.buf = nil
-	}
 	if len(body) == 0 {
 		return io.ErrUnexpectedEOF
 	}
@@ -80,8 +77,8 @@ func (s *snappyReader) header() error {
 	return nil
 }
 
-// snappyMemory returns the size of the largest block. Encoders other than xerial's may choose any block size.
-func snappyMemory(body []byte) (most int64) {
+// snappyFootprint visits every block, because encoders other than xerial's may choose any block size.
+func snappyFootprint(body []byte) (f footprint) {
 	var s snappyReader
 	for err := s.reset(body, 0, false); err == nil && len(s.rest) > 0; {
 		var block []byte
@@ -90,17 +87,17 @@ func snappyMemory(body []byte) (most int64) {
 		}
 		n, err := snappy.DecodedLen(block)
 		if err == nil && n <= snappyMaxRatio*len(block) {
-			most = max(most, int64(n))
+			f.piece, f.content = max(f.piece, int64(n)), f.content+int64(n)
 		}
 	}
-	return most
+	return f
 }
 
 func (s *snappyReader) ended() bool { return len(s.rest) == 0 }
 
 func (s *snappyReader) irregular() bool { return s.concatenated }
 
-func (s *snappyReader) next(left int64) ([]byte, error) {
+func (s *snappyReader) next(buf []byte, left int64) ([]byte, error) {
 	for len(s.rest) > 0 {
 		block, err := s.block()
 		if err != nil {
@@ -118,11 +115,11 @@ func (s *snappyReader) next(left int64) ([]byte, error) {
 		}
 		decode := snappy.Decode // also accepts the extensions of S2
 		if s.strict {
-			decode = snappy.DecodeStrict
+			decode = reference.Decode // unlike snappy.DecodeStrict, it has an assembly implementation
 		}
-		s.buf, err = decode(s.buf[:cap(s.buf)], block)
+		piece, err := decode(buf, block)
 		if err != nil || n > 0 {
-			return s.buf, err
+			return piece, err
 		}
 	}
 	return nil, io.EOF

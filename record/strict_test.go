@@ -59,7 +59,7 @@ func TestStrictAcceptsValidData(t *testing.T) {
 
 func TestLZ4MatchNearTheEndOfTheBuffer(t *testing.T) {
 	block := []byte("\x10a\x01\x00\x50bcdef") // the match starts 9 bytes before the end
-	if validLZ4BlockEnd(block, 2) || !validLZ4BlockEnd(block, 3) {
+	if out := []byte("aaaaabcdef"); validLZ4BlockEnd(block, out, 2) || !validLZ4BlockEnd(block, out, 3) {
 		t.Error("the block needs exactly 3 spare bytes")
 	}
 }

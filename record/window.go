@@ -8,10 +8,11 @@ import (
 // window holds the part of a body that has been decompressed but not yet decoded. The decompressor or file delivers the
 // body in pieces.
 type window struct {
-	chunk   []byte // unread bytes; all of them when src and file are nil
-	own     bool   // chunk is backed by carry
-	rest    []byte // the part of src's last piece that follows the chunk
-	carry   []byte // buffer for data that spans pieces
+	chunk   []byte  // unread bytes; all of them when src and file are nil
+	own     bool    // chunk is backed by carry
+	rest    []byte  // the part of src's last piece that follows the chunk
+	out     *buffer // holds the last piece of src
+	carry   *buffer // holds data that spans pieces
 	src     decompressor
 	file    *Scanner // set if an uncompressed entry is read from a file in pieces
 	at      int64    // position in the file after the chunk
@@ -20,14 +21,16 @@ type window struct {
 	body    []byte
 	bound   int64 // limit on the output of src
 	left    int64 // the unused part of that limit
-	maxSize int64 // upper bound on the decompressed size, derived from the compressed size
+	maxSize int64 // upper bound on the decompressed size
+
+	pieceSize int64 // the size to request for out
 
 	strict    bool
 	irregular bool // set when src is released
 
 	memory Memory // nil means no limit
 	held   int64  // bytes acquired
-	state  int64  // bytes acquired for the codec and for the caller
+	state  int64  // bytes acquired for the codec's state and for the caller
 	room   int64  // bytes acquired for a record that spans pieces
 
 	moved int64 // bytes copied to carry, for tests
@@ -44,12 +47,17 @@ func (w *window) open(c Codec, magic int8, body []byte, o IterOptions) error {
 	}
 	w.bound, w.strict = o.bound(), o.Strict
 	w.codec, w.magic, w.body, w.memory = c, magic, body, o.Memory
-	w.maxSize = min(maxRatio[c]*int64(len(body)), w.bound)
-	if w.memory != nil {
-		w.state = memoryOf(c, body) + min(o.Beside, w.maxSize)
+	f := footprintOf(c, body)
+	w.maxSize, w.pieceSize = min(f.content, w.bound), min(f.piece, w.bound)
+	switch c {
+	case LZ4:
+		w.pieceSize = estimateLZ4Piece(body, f.piece)
+	case Zstd:
+		w.pieceSize += zstdSpare
 	}
+	w.state = f.state + min(o.Beside, w.maxSize)
 	room := int64(0)
-	if !o.SkipKV {
+	if !o.SkipKV && f.content > f.piece {
 		room = min(ordinaryRecord, w.maxSize)
 	}
 	return w.begin(room)
@@ -62,7 +70,7 @@ func (w *window) begin(room int64) error {
 		return err
 	}
 	w.left = w.bound
-	w.src = decompressors[w.codec].Get().(decompressor)
+	w.src, w.out = decompressors[w.codec].Get().(decompressor), newBuffer(w.pieceSize)
 	if err := w.src.reset(w.body, w.magic, w.strict); err != nil {
 		w.release()
 		return &CodecError{Codec: w.codec, Err: err}
@@ -70,12 +78,12 @@ func (w *window) begin(room int64) error {
 	return nil
 }
 
-// restart decompresses the body again with memory for a larger record, and skips to the current position. This lets it
-// wait for the memory without holding any.
+// restart decompresses the body again with memory for a larger record or piece, and skips to the current position. This
+// lets it wait for the memory without holding any.
 func (w *window) restart(room int64) error {
 	before := w.bound - w.left - int64(len(w.rest)+len(w.chunk))
 	w.stop()
-	w.chunk, w.rest, w.own, w.carry = nil, nil, false, nil
+	w.dropChunk()
 	if err := w.begin(max(room, min(w.room+w.room/4, w.maxSize))); err != nil {
 		return err
 	}
@@ -133,7 +141,10 @@ func (w *window) fill(n int) error {
 		}
 	}
 	if len(w.rest) == 0 {
-		if err := w.next(); err != nil {
+		if err := w.next(); errors.Is(err, errShortBuffer) {
+			w.pieceSize = footprintOf(w.codec, w.body).piece
+			return w.restart(w.room)
+		} else if err != nil {
 			return err
 		}
 	}
@@ -150,7 +161,7 @@ func (w *window) fill(n int) error {
 
 // next takes a piece from src.
 func (w *window) next() error {
-	piece, err := w.src.next(w.left)
+	piece, err := w.src.next(w.out.b, w.left)
 	if err == io.EOF || errors.Is(err, ErrTooLarge) { //nolint:errorlint // a wrapped EOF means corruption
 		return err
 	}
@@ -167,23 +178,33 @@ func (w *window) next() error {
 // keep moves the chunk to the carry buffer, with capacity for n bytes or for all the data that can remain. The chunk is
 // then not moved again until it is complete, however many pieces that takes.
 func (w *window) keep(n int) error {
-	if w.own && cap(w.chunk) >= n {
+	room := min(int64(n), max(w.maxSize, int64(len(w.chunk)+len(w.rest))))
+	if w.own && int64(cap(w.chunk)) >= room {
 		return nil
 	}
-	room := min(int64(n), max(w.maxSize, int64(len(w.chunk)+len(w.rest))))
 	if w.memory != nil && room > max(w.room, minMemory) {
 		if err := w.restart(room); err != nil || len(w.chunk) == 0 {
 			return err
 		}
 	}
-	to := w.carry
-	if cap(to) < n {
-		to = make([]byte, 0, room)
+	w.moveToCarry(room)
+	return nil
+}
+
+// moveToCarry copies the chunk to the start of a carry buffer of at least the given size.
+func (w *window) moveToCarry(size int64) {
+	if old := w.carry; old == nil || int64(len(old.b)) < size {
+		defer old.free() // it may hold the chunk
+		w.carry = newBuffer(size)
 	}
 	w.moved += int64(len(w.chunk))
-	w.carry = append(to[:0], w.chunk...)
-	w.chunk, w.own = w.carry, true
-	return nil
+	w.chunk, w.own = append(w.carry.b[:0], w.chunk...), true
+}
+
+// dropChunk discards the unread bytes and frees the carry buffer.
+func (w *window) dropChunk() {
+	w.carry.free()
+	w.chunk, w.rest, w.own, w.carry = nil, nil, false, nil
 }
 
 // read extends the chunk toward n bytes with a piece of the file. The chunk aliases the scanner's buffer.
@@ -206,26 +227,21 @@ func (w *window) read(n int) error {
 	return nil
 }
 
-// maxKeptCarry bounds the memory that an idle iterator holds on to.
-const maxKeptCarry = 1 << 20
-
 // release frees the codec's state and invalidates the chunk.
 func (w *window) release() {
-	w.chunk, w.rest, w.own, w.file = nil, nil, false, nil
-	if cap(w.carry) > maxKeptCarry {
-		w.carry = nil
-	}
+	w.dropChunk()
 	w.stop()
 	w.releaseMemory()
-	w.body, w.memory = nil, nil
+	w.body, w.memory, w.file = nil, nil, nil
 }
 
-// stop returns the decompressor to its pool.
+// stop returns the decompressor and its buffer to their pools.
 func (w *window) stop() {
 	if w.src != nil {
 		w.irregular = w.src.irregular()
 		_ = w.src.reset(nil, 0, false) // an empty body may be an error; the old body is released anyway
 		decompressors[w.codec].Put(w.src)
-		w.src = nil
+		w.out.free()
+		w.src, w.out = nil, nil
 	}
 }

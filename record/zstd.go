@@ -5,6 +5,8 @@ import (
 	"sync"
 
 	"github.com/klauspost/compress/zstd"
+
+	"tidemark/internal/base/pool"
 )
 
 const (
@@ -45,7 +47,9 @@ func (z *zstdEncoder) add(dst, part []byte, last bool) ([]byte, error) {
 	z.out.b = dst
 	_, err := e.Write(part)
 	if last {
-		err = errors.Join(err, e.Close()) // not pooled, because a streaming encoder holds a large window
+		err = errors.Join(err, e.Close())
+		pool.PutWeak(&zstdEncoders[speed], e) // it holds a full window
+		z.stream = nil
 	}
 	dst, z.out.b = z.out.b, nil
 	return dst, err
@@ -61,7 +65,7 @@ func zstdSpeed(level int) zstd.EncoderLevel {
 }
 
 func takeZstdEncoder(speed zstd.EncoderLevel) (*zstd.Encoder, error) {
-	if e, ok := zstdEncoders[speed].Get().(*zstd.Encoder); ok {
+	if e := pool.Get[zstd.Encoder](&zstdEncoders[speed]); e != nil {
 		return e, nil
 	}
 	e, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(speed), zstd.WithEncoderConcurrency(1),

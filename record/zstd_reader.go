@@ -25,23 +25,21 @@ type zstdReader struct {
 	frames zstdFrames
 	done   bool
 
-	all       *zstd.Decoder // decodes a whole body into buf
-	stream    *zstd.Decoder
-	in        bytes.Reader
-	streaming bool  // the stream has begun
-	err       error // error that the stream returned together with its last piece
-	buf       []byte
+	all    *zstd.Decoder // decodes a whole body
+	stream *zstd.Decoder // nil until the stream has begun
+	in     bytes.Reader
+	err    error // error that the stream returned together with its last piece
 }
 
+// zstdStreams holds stream decoders by the size of their window.
+var zstdStreams sizedPools
+
 func (z *zstdReader) reset(body []byte, _ int8, _ bool) (err error) {
-	if z.streaming {
-		z.stream = nil // free its window, because streams are large and rare
+	if z.stream != nil && z.stream.Reset(nil) == nil {
+		putSized(&zstdStreams, z.frames.window, z.stream)
 	}
-	z.src, z.done, z.streaming, z.err, z.frames = body, false, false, nil, zstdFrames{}
+	z.src, z.done, z.stream, z.err, z.frames = body, false, nil, nil, zstdFrames{}
 	z.in.Reset(nil)
-	if cap(z.buf) > maxKeptCarry+zstdSpare {
-		z.buf = nil
-	}
 	if len(body) == 0 {
 		return io.ErrUnexpectedEOF
 	}
@@ -49,15 +47,15 @@ func (z *zstdReader) reset(body []byte, _ int8, _ bool) (err error) {
 	return err
 }
 
-func zstdMemory(body []byte) int64 {
+func zstdFootprint(body []byte) footprint {
 	f, err := scanZstd(body)
 	switch {
 	case err != nil:
-		return 0 // reset reports the error
+		return footprint{}
 	case f.atOnce():
-		return f.content
+		return footprint{piece: f.content, content: f.content}
 	}
-	return f.window + 4*zstdBlock
+	return footprint{state: f.window + 3*zstdBlock, piece: zstdBlock, content: f.content}
 }
 
 func (z *zstdReader) ended() bool { return z.done }
@@ -65,14 +63,14 @@ func (z *zstdReader) ended() bool { return z.done }
 // irregular is false because all clients decode concatenated and skippable zstd frames.
 func (*zstdReader) irregular() bool { return false }
 
-func (z *zstdReader) next(left int64) ([]byte, error) {
+func (z *zstdReader) next(buf []byte, left int64) ([]byte, error) {
 	switch {
 	case z.done:
 		return nil, io.EOF
 	case z.frames.atOnce():
 		z.done = true
-		return z.decodeAll(left)
-	case !z.streaming:
+		return z.decodeAll(buf, left)
+	case z.stream == nil:
 		if err := z.begin(); err != nil {
 			return nil, err
 		}
@@ -80,16 +78,16 @@ func (z *zstdReader) next(left int64) ([]byte, error) {
 	if z.err != nil {
 		return nil, z.err
 	}
-	n, err := z.stream.Read(z.buf[:zstdBlock])
+	n, err := z.stream.Read(buf[:min(len(buf), zstdBlock)])
 	z.done = err == io.EOF //nolint:errorlint // a wrapped EOF means corruption
 	if n > 0 {
 		z.err = err
-		return z.buf[:n], nil
+		return buf[:n], nil
 	}
 	return nil, err
 }
 
-func (z *zstdReader) decodeAll(left int64) ([]byte, error) {
+func (z *zstdReader) decodeAll(buf []byte, left int64) ([]byte, error) {
 	if z.all == nil {
 		var err error
 		if z.all, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
@@ -97,11 +95,7 @@ func (z *zstdReader) decodeAll(left int64) ([]byte, error) {
 			return nil, err
 		}
 	}
-	size := int(min(z.frames.content, left))
-	if cap(z.buf) < size+zstdSpare {
-		z.buf = make([]byte, 0, size+zstdSpare)
-	}
-	out, err := z.all.DecodeAll(z.src, z.buf[:0])
+	out, err := z.all.DecodeAll(z.src, buf[:0])
 	switch {
 	case errors.Is(err, zstd.ErrDecoderSizeExceeded) && z.frames.content > left:
 		return nil, ErrTooLarge
@@ -112,15 +106,13 @@ func (z *zstdReader) decodeAll(left int64) ([]byte, error) {
 }
 
 func (z *zstdReader) begin() (err error) {
-	if z.stream, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
-		zstd.WithDecoderMaxWindow(zstdMaxWindow)); err != nil {
-		return err
-	}
-	if cap(z.buf) < zstdBlock {
-		z.buf = make([]byte, 0, zstdBlock)
+	if z.stream = getSized[zstd.Decoder](&zstdStreams, z.frames.window); z.stream == nil {
+		if z.stream, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
+			zstd.WithDecoderMaxWindow(zstdMaxWindow)); err != nil {
+			return err
+		}
 	}
 	z.in.Reset(z.src)
-	z.streaming = true
 	return z.stream.Reset(&z.in)
 }
 

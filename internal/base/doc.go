@@ -7,6 +7,7 @@
 //   - network: TCP and name lookups behind an interface
 //   - ordered: an immutable sorted map, and the difference between two of them
 //   - parallel: a loop whose iterations run on a limited number of goroutines
+//   - pool: reuse of large objects that does not keep them alive
 //
 // May import: no other folder.
 package base

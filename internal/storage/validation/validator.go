@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 
+	"tidemark/internal/base/pool"
 	"tidemark/internal/storage/logconfig"
 	"tidemark/record"
 )
@@ -141,7 +142,9 @@ func (c *Validator) checkBody(batch record.Batch, target record.Codec) (_ Result
 	c.partial = c.inPlace && batch.Codec() != record.None
 	c.count, c.minTs, c.maxTs = 0, math.MaxInt64, record.NoTimestamp
 	if !c.inPlace {
-		c.rebuild = builders.Get().(*record.Builder)
+		if c.rebuild = pool.Get[record.Builder](&builders); c.rebuild == nil {
+			c.rebuild = new(record.Builder)
+		}
 		c.rebuild.Reset(record.BuilderOptions{
 			Codec: target, Level: c.Config.CompressionLevel(target),
 			ProducerID: batch.ProducerID(), ProducerEpoch: batch.ProducerEpoch(),
@@ -163,15 +166,16 @@ func (c *Validator) checkBody(batch record.Batch, target record.Codec) (_ Result
 	return Result{Batch: batch, Count: c.count, MinTimestamp: c.minTs, MaxTimestamp: c.maxTs}, nil
 }
 
-// builders holds the buffers for recompression, except those of batches above maxPooledBatchBytes.
-var builders = sync.Pool{New: func() any { return new(record.Builder) }}
+// builders holds the buffers for recompression.
+var builders sync.Pool
 
-const maxPooledBatchBytes = 1 << 20
+// builderInputBytes is how much a record.Builder buffers before it compresses.
+const builderInputBytes = 1 << 20
 
 // Release makes the result of Check invalid.
 func (c *Validator) Release() {
-	if c.rebuild != nil && c.rebuild.SizeBytes() < maxPooledBatchBytes {
-		builders.Put(c.rebuild)
+	if c.rebuild != nil {
+		pool.PutWeak(&builders, c.rebuild)
 	}
 }
 
@@ -211,6 +215,8 @@ func (c *Validator) acceptQuickly(b record.Batch) bool {
 	return true
 }
 
+var iterators = sync.Pool{New: func() any { return new(record.Iterator) }}
+
 // records reads and checks every record.
 func (c *Validator) records(b record.Batch) error {
 	if c.acceptQuickly(b) {
@@ -222,13 +228,17 @@ func (c *Validator) records(b record.Batch) error {
 		decode.MaxRecordBytes = c.Config.MaxDecompressedMessageBytes
 	}
 	if c.rebuild != nil {
-		decode.Beside = int64(c.maxBatchBytes())
+		decode.Beside = builderInputBytes + int64(c.maxBatchBytes())
 	}
-	it, err := record.NewIterator(b, decode)
-	if err != nil {
+	it := iterators.Get().(*record.Iterator)
+	defer func() {
+		it.Close()
+		*it = record.Iterator{} // its last record would keep the request in memory
+		iterators.Put(it)
+	}()
+	if err := it.Reset(b, decode); err != nil {
 		return c.decodeError(err)
 	}
-	defer it.Close()
 	inOrder, negative := true, record.NoTimestamp
 	for it.Next() {
 		r := it.Record()
