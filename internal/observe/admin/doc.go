@@ -6,6 +6,7 @@
 //	/why      a report of package why, as JSON         why.go
 //	/, /tail  the web UI of package web                web.go, web_source.go, web_cluster.go
 //	/search   continues a search in the web UI         web.go
+//	/debug    Go's profiles, under /debug/pprof/       profiles.go
 //
 // survey.go reports the state of this node to package survey. token.go controls access, tls.go encrypts connections,
 // and conns.go keeps one client from taking all connections.

@@ -139,6 +139,7 @@ func (p *Port) routes() *http.ServeMux {
 	mux.HandleFunc("GET /{$}", p.guardWebUI(p.site.ServePage))
 	mux.HandleFunc("GET /search", p.guardWebUI(p.site.ServeSearch))
 	mux.HandleFunc("GET /tail", p.guardWebUI(p.site.ServeTail))
+	mux.HandleFunc("GET /debug/pprof/{name...}", p.serveProfile)
 	return mux
 }
 
