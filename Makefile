@@ -7,7 +7,7 @@ ARGS      ?=
 BENCH     ?= .
 BENCHFLAGS ?=
 export ONLY ?=
-SIDE_BY_SIDE := $(or $(ONLY),Backup|Headline|Growth|LookUps|Remote|Scans|Search|Security|ShareGroup)
+SIDE_BY_SIDE := $(or $(ONLY),Backup|Headline|Growth|LookUps|Patterns|Production|Remote|Scans|Search|Security|ShareGroup)
 
 # The linker drops the debug information of the binary and of tests, so the compiler need not generate it. A larger
 # initial heap, in MiB, saves most of the compiler's garbage collections; other Go versions may lack that flag.
@@ -67,14 +67,14 @@ cross: ## vet the code and tests for darwin, and build for every platform
 bench: ## run the benchmarks; BENCH=regexp filters them
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
 
-bench-kafka: ## benchmark Kafka and Tidemark side by side (40 min; ONLY=LookUps selects tables, BENCHFLAGS=-h lists all flags)
+bench-kafka: ## benchmark Kafka and Tidemark side by side (65 min; ONLY=LookUps selects tables, BENCHFLAGS=-h lists all flags)
 	$(GO) test -tags oracle -c -o bin/bench-kafka ./test/bench
 	cd test/bench && $(CURDIR)/bin/bench-kafka -test.run '^$$' -test.bench '$(SIDE_BY_SIDE)' -test.benchtime 1x $(PAGE) $(BENCHFLAGS)
 
-bench-cluster: ## benchmark three-node clusters of Kafka and Tidemark (16 min; ONLY=Failover or Speed; SPEEDFLAGS="-speed-kafka none" selects)
+bench-cluster: ## benchmark failover and idle partitions in Kafka and Tidemark (12 min; ONLY=Failover or Speed; SPEEDFLAGS="-speed-kafka none" selects)
 	$(GO) test -tags oracle -run '^$$' -bench '$(or $(ONLY),Speed|Failover)' -benchtime 1x -timeout 30m ./test/interop/cluster $(SPEEDFLAGS)
 
-bench-page: ## run bench-kafka and bench-cluster, and update the benchmark pages (65 min; ONLY=LookUps or Failover updates only those tables)
+bench-page: ## run bench-kafka and bench-cluster, and update the benchmark pages (85 min; ONLY=Production or Failover updates only those tables)
 ifeq ($(filter Speed Failover,$(ONLY)),)
 	$(MAKE) bench-kafka PAGE='-out $(CURDIR)'
 endif
@@ -83,6 +83,7 @@ ifeq ($(ONLY),)
 endif
 ifeq ($(filter-out Speed Failover,$(ONLY)),)
 	$(MAKE) bench-cluster SPEEDFLAGS='-speed-page $(CURDIR)/doc/reference/benchmarks-cluster.md'
+	$(GO) test -tags oracle ./test/bench -run 'TestPage$$' -rewrite
 endif
 
 bench-hour: ## print Tidemark's latencies over an hour at 100 000 records/s (BENCHFLAGS="-length 2m")

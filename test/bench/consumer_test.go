@@ -22,7 +22,8 @@ type consumer struct {
 	first          int32   // partition
 	positions      []int64 // from that partition on
 	request        *kmsg.FetchRequest
-	bytes, records int // received so far
+	bytes, records int  // received so far
+	compacted      bool // batches may be missing
 }
 
 func newConsumer(topic string, first int32, positions []int64) *consumer {
@@ -68,7 +69,7 @@ func (c *consumer) accept(partition int32, set record.Batch) error {
 	next := c.positions[partition-c.first]
 	for len(set) >= record.HeaderSize && set.SizeBytes() <= len(set) {
 		b := set[:max(record.HeaderSize, set.SizeBytes())]
-		if !b.ValidCRC() || next < b.BaseOffset() || next > b.LastOffset() {
+		if !b.ValidCRC() || next < b.BaseOffset() && !c.compacted || next > b.LastOffset() {
 			return fmt.Errorf("offsets %d to %d (valid CRC: %t), want %d", b.BaseOffset(), b.LastOffset(), b.ValidCRC(), next)
 		}
 		c.bytes += len(b)

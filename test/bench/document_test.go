@@ -12,9 +12,11 @@ import (
 
 // Files that a run writes, relative to the top of the repository.
 const (
-	pageFile     = "doc/reference/benchmarks.md"
-	figuresFile  = "test/bench/bench.json"
-	headlineFile = "test/bench/headline.json"
+	pageFile       = "doc/reference/benchmarks.md"
+	figuresFile    = "test/bench/bench.json"
+	headlineFile   = "test/bench/headline.json"
+	patternsFile   = "test/bench/patterns.json"
+	productionFile = "test/bench/production.json"
 )
 
 // pageOf maps each generated block to the page that contains it.
@@ -23,7 +25,9 @@ var pageOf = map[string]string{
 	"performance":     "README.md",
 	"growth":          pageFile,
 	"lookups":         "doc/reference/benchmarks-lookups.md",
-	"cold-lookup":     "README.md",
+	"patterns":        pageFile,
+	"production":      "doc/reference/benchmarks-cluster.md",
+	"failover":        "doc/reference/benchmarks-cluster.md",
 	"slow-disk":       "doc/reference/benchmarks-slow-io.md",
 	"slow-link":       "doc/reference/benchmarks-slow-io.md",
 	"scans":           "doc/reference/benchmarks-features.md",
@@ -38,13 +42,21 @@ var pageOf = map[string]string{
 	"remote-memory":   "doc/reference/benchmarks-tiered-storage.md",
 }
 
-// document holds the rounds of a run: of the curves in bench.json, and of the workloads in headline.json.
+// document holds the rounds of a run, as the JSON files store them.
 type document struct {
 	Date      string             `json:"date"`    // when the run began, UTC
 	Command   string             `json:"command"` // that which began it
 	Machine   machine            `json:"machine"`
 	Workloads map[string][]round `json:"workloads,omitempty"`
 	Growth    []growth           `json:"growth,omitempty"`
+	Cluster   *clusterResults    `json:"cluster,omitempty"`
+}
+
+// header returns a document of the same run without results, for a benchmark whose data is in dir.
+func (d *document) header(dir string) document {
+	out := document{Date: d.Date, Command: d.Command, Machine: d.Machine}
+	out.Machine.FileSystem = fileSystem(dir)
+	return out
 }
 
 // round is one turn of both brokers.

@@ -5,8 +5,10 @@ package bench
 import (
 	"encoding/json"
 	"errors"
+	"flag"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/record"
+	"tidemark/test/harness/manual"
 	"tidemark/test/harness/repo"
 )
 
@@ -93,12 +96,15 @@ func TestHeadlineTable(t *testing.T) {
 		{Kafka: figures{cpuEach: 30}, Tidemark: figures{cpuEach: 3}},
 	}}}
 	const want = "| 10.0 | 2.00 | **0.2** (0.1–0.25) | 1.00 | 600 / 40.0 |"
-	if table := d.headlineTable(); !strings.Contains(table, want) || strings.Contains(table, "fsync") {
+	table := d.headlineTable(headlineSuite.workloads)
+	if !strings.Contains(table, want) || strings.Contains(table, "fsync") {
 		t.Errorf("want the line %q, and none of a case that was not measured, in\n%s", want, table)
 	}
 }
 
-// The pages show the stored figures. "make bench-page" writes both.
+var rewriteFlag = flag.Bool("rewrite", false, "let TestPage update the pages and the README from the stored figures")
+
+// The pages show the stored figures, and the README shows those of the pages.
 func TestPage(t *testing.T) {
 	read := func(file string) (d *document) {
 		text, err := os.ReadFile(repo.Path(file))
@@ -107,18 +113,24 @@ func TestPage(t *testing.T) {
 		}
 		return d
 	}
-	blocks := read(headlineFile).headlineBlocks()
-	blocks["growth"] = read(figuresFile).growthTables()
-	for block, want := range blocks {
-		if page, err := os.ReadFile(repo.Path(pageOf[block])); err != nil || !strings.Contains(string(page), want) {
-			t.Errorf("block %s of %s does not show the stored figures (error: %v); want\n%s", block, pageOf[block], err, want)
-		}
+	check := func(block, text string) {
+		manual.Section(t, repo.Path(pageOf[block]), block, "\n"+text+"\n", *rewriteFlag)
+	}
+	for _, s := range []suite{headlineSuite, patternSuite} {
+		check(s.block, s.text(read(s.file)))
+	}
+	check("production", read(productionFile).productionBlock())
+	check("performance", readmeTable(t, repo.Path(".")))
+	// This block may end with a note about its run.
+	want := read(figuresFile).growthTables()
+	if page, err := os.ReadFile(repo.Path(pageOf["growth"])); err != nil || !strings.Contains(string(page), want) {
+		t.Errorf("%s does not show the stored figures (error: %v); want\n%s", pageOf["growth"], err, want)
 	}
 }
 
 func TestWorkloadNamesAreUnique(t *testing.T) {
 	seen := map[string]bool{}
-	for _, w := range workloads {
+	for _, w := range slices.Concat(headlineSuite.workloads, patternSuite.workloads) {
 		if seen[w.name] {
 			t.Errorf("two workloads are named %s", w.name)
 		}

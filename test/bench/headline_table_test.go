@@ -16,53 +16,48 @@ const (
 	p99             = "p99Millis"
 	readMB          = "readMB"
 	committedReadMB = "committedReadMB"
+	readsPerMB      = "readCallsPerMB"
 	resident        = "residentMiB"
 )
 
-// headlineRow is a figure of a workload. The README shows the rows that are featured.
-type headlineRow struct {
-	label, figure string
-	featured      bool
-}
+// headlineRow is a figure of a workload.
+type headlineRow struct{ label, figure string }
 
-// workloads are in the order in which they run. Those that restart the brokers must come last.
-var workloads = []workload{
+var headlineSuite = suite{"Headline", "headline", headlineFile, []workload{
 	{"fsync-one", (*headline).fsyncOne, false, []headlineRow{
-		{"`flush.messages=1`, 32 connections: batches/s", perSecond, true}}},
+		{"`flush.messages=1`, 32 connections: batches/s", perSecond}}},
 	{"fsync-many", (*headline).fsyncMany, false, []headlineRow{
-		{"`flush.messages=1`, 99 partitions: batches/s", perSecond, false}}},
+		{"`flush.messages=1`, 99 partitions: batches/s", perSecond}}},
 	{"fairness", (*headline).fairness, false, []headlineRow{
-		{"Quiet client beside four busy ones: p99, ms", p99, true},
-		{"The four busy clients: batches/s", perSecond, false}}},
+		{"Quiet client beside four busy ones: p99, ms", p99},
+		{"The four busy clients: batches/s", perSecond}}},
 	{"fanout", (*headline).fanOut, false, []headlineRow{
-		{"100 partitions, three consumer groups: CPU per batch, µs", cpuEach, true},
-		{"Resident memory under that load, MiB", resident, true}}},
+		{"100 partitions, three consumer groups: CPU per batch, µs", cpuEach},
+		{"Resident memory under that load, MiB", resident}}},
 	{"latency-20k", func(h *headline) experiment { return h.latency(20_000) }, false, []headlineRow{
-		{"End-to-end latency at 20,000 records/s: p99, ms", p99, false},
-		{"CPU per record at that rate, µs", cpuEach, false}}},
+		{"End-to-end latency at 20,000 records/s: p99, ms", p99},
+		{"CPU per record at that rate, µs", cpuEach}}},
 	{"latency-100k", func(h *headline) experiment { return h.latency(100_000) }, false, []headlineRow{
-		{"End-to-end latency at 100,000 records/s: p99, ms", p99, true},
-		{"CPU per record at that rate, µs", cpuEach, false}}},
+		{"End-to-end latency at 100,000 records/s: p99, ms", p99},
+		{"CPU per record at that rate, µs", cpuEach}}},
 	{"commits", (*headline).offsetCommits, false, []headlineRow{
-		{"Commit of ten offsets: CPU, µs", cpuEach, false}}},
+		{"Commit of ten offsets: CPU, µs", cpuEach}}},
 	{"recompress", (*headline).recompress, false, []headlineRow{
-		{"Recompressing 256 KiB from lz4 to zstd: CPU, µs", cpuEach, false}}},
+		{"Recompressing 256 KiB from lz4 to zstd: CPU, µs", cpuEach}}},
 	{"gzip", (*headline).largeGzip, false, []headlineRow{
-		{"Producing a gzip batch of 256 KiB: CPU, µs", cpuEach, true}}},
-	{"older-data", (*headline).olderData, false, []headlineRow{
-		{"Consuming older data: CPU per GB, s", cpuPerGB, true}}},
+		{"Producing a gzip batch of 256 KiB: CPU, µs", cpuEach}}},
 	{"compaction", (*headline).compaction, false, []headlineRow{
-		{"Compacting 128 MiB of zstd batches: CPU, ms", cpuMillis, false}}},
+		{"Compacting 128 MiB of zstd batches: CPU, ms", cpuMillis}}},
 	{"first-lookup", (*headline).firstLookUp, false, []headlineRow{
-		{"First timestamp lookup in Kafka's files: CPU, ms", cpuMillis, false}}},
+		{"First timestamp lookup in Kafka's files: CPU, ms", cpuMillis}}},
 	{"first-fetch", (*headline).firstFetch, true, []headlineRow{
-		{"First fetch after a clean restart: MB read", readMB, false},
-		{"The same with `read_committed`: MB read", committedReadMB, false}}},
+		{"First fetch after a clean restart: MB read", readMB},
+		{"The same with `read_committed`: MB read", committedReadMB}}},
 	{"recovery", (*headline).recovery, true, []headlineRow{
-		{"Startup with 3.1 GB to recover after SIGKILL: CPU, ms", cpuMillis, true}}},
+		{"Startup with 3.1 GB to recover after SIGKILL: CPU, ms", cpuMillis}}},
 	{"startup", (*headline).startup, true, []headlineRow{
-		{"Startup until the first acknowledged record, ms", "startMillis", false}}},
-}
+		{"Startup until the first acknowledged record, ms", "startMillis"}}},
+}}
 
 // medians returns the formatted medians of a figure, with a dash where it was not measured.
 func medians(rounds []round, figure string) (kafka, tidemark, bound string) {
@@ -90,7 +85,7 @@ func ratioCell(rounds []round, figure string) string {
 }
 
 // headlineTable has the rows of the workloads that were measured.
-func (d *document) headlineTable() string {
+func (d *document) headlineTable(workloads []workload) string {
 	table := "| workload | figure | Kafka | Tidemark | ratio | bound | memory, MiB |\n|---|---|---:|---:|---:|---:|---:|\n"
 	for _, w := range workloads {
 		rounds := d.Workloads[w.name]
@@ -109,20 +104,24 @@ func (d *document) headlineTable() string {
 	return table
 }
 
-// headlineBlocks returns the generated blocks of the benchmark page and the README.
-func (d *document) headlineBlocks() map[string]string {
+// text returns the suite's block of the page.
+func (s suite) text(d *document) string {
 	if len(d.Workloads) == 0 {
-		const missing = "Run `make bench-page ONLY=Headline` to fill in this table.\n"
-		return map[string]string{"headline": missing, "performance": missing}
+		return notMeasured(s.name)
 	}
-	featured := "| | Kafka " + d.Machine.Kafka + " | Tidemark |\n|---|--:|--:|\n"
-	for _, w := range workloads {
-		for _, row := range w.rows {
-			if row.featured {
-				kafka, tidemark, _ := medians(d.Workloads[w.name], row.figure)
-				featured += fmt.Sprintf("| %s | %s | %s |\n", row.label, kafka, tidemark)
-			}
+	var missing []string
+	jit, notes := 0.0, ""
+	for _, w := range s.workloads {
+		var kafka []figures
+		for _, r := range d.Workloads[w.name] {
+			kafka = append(kafka, r.Kafka)
+		}
+		if len(kafka) == 0 {
+			missing = append(missing, w.name)
+		} else if share := medianOf(kafka, jitPercent); share > jit {
+			jit, notes = share, fmt.Sprintf("Kafka's CPU includes its JIT threads, which took up to %s%% (`%s`).\n",
+				number(share), w.name)
 		}
 	}
-	return map[string]string{"headline": d.headlineTable() + "\n" + d.runLine(), "performance": featured}
+	return d.headlineTable(s.workloads) + "\n" + notes + incompleteNote(missing) + d.runLine()
 }

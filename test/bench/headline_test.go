@@ -8,7 +8,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"testing"
@@ -18,11 +17,18 @@ import (
 )
 
 var (
-	aloneFlag  = flag.Bool("alone", false, "measure only Tidemark in Headline, SlowDisk and SlowLink")
-	shrinkFlag = flag.Int("shrink", 1, "`divisor` of the log sizes in Headline and SlowDisk, for a quick check")
+	aloneFlag  = flag.Bool("alone", false, "measure only Tidemark in Headline, Patterns, Production and Slow")
+	shrinkFlag = flag.Int("shrink", 1, "`divisor` of the sizes in Headline, Patterns and SlowDisk, for a quick check")
 )
 
-// workload is a case of the headline benchmark.
+// suite is a table of workloads on a single broker.
+type suite struct {
+	name, block, file string
+	// workloads are in the order in which they run. Those that restart the brokers must come last.
+	workloads []workload
+}
+
+// workload is a case of a suite.
 type workload struct {
 	name  string
 	setUp func(*headline) experiment
@@ -38,7 +44,7 @@ type experiment struct {
 	bound   func() figures
 }
 
-// headline is a run of the headline benchmark.
+// headline is a run of a suite.
 type headline struct {
 	*session
 	dir       string // for files outside the brokers' directories
@@ -52,13 +58,16 @@ type headline struct {
 var steadySettings = with(quickRetention, "log.segment.delete.delay.ms", "100", "log.cleaner.backoff.ms", "500",
 	"offsets.topic.num.partitions", "4")
 
-// BenchmarkHeadline measures production workloads. Only a complete run updates the pages.
+// BenchmarkHeadline measures common workloads.
 //
 //	make bench-page ONLY=Headline
 //	make bench-kafka ONLY=Headline BENCHFLAGS="-alone -cases commits -profile /tmp"
-func BenchmarkHeadline(b *testing.B) {
+func BenchmarkHeadline(b *testing.B) { headlineSuite.run(b) }
+
+// run updates the pages after each workload, unless the flags reduce the run.
+func (s suite) run(b *testing.B) {
 	h := &headline{session: &session{b: b, ctx: interrupt(), began: time.Now()}}
-	chosen := slices.DeleteFunc(slices.Clone(workloads), func(w workload) bool { return !h.wants(w.name) })
+	chosen := slices.DeleteFunc(slices.Clone(s.workloads), func(w workload) bool { return !h.wants(w.name) })
 	if len(chosen) == 0 {
 		b.Logf("-cases %q matches no workload", *casesFlag)
 		return
@@ -73,27 +82,27 @@ func BenchmarkHeadline(b *testing.B) {
 	// The client's garbage collections count as the broker's latency.
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	var d document
-	complete := len(chosen) == len(workloads) && !*aloneFlag && *shrinkFlag == 1 && *profileFlag == ""
+	complete := len(chosen) == len(s.workloads) && !*aloneFlag && *shrinkFlag == 1 && *profileFlag == ""
 	if complete {
 		run, err := openDocument()
 		h.check(err)
-		d = document{Date: run.Date, Command: run.Command, Machine: run.Machine}
-		d.Machine.FileSystem = fileSystem(h.dir)
+		d = run.header(h.dir)
 	}
 	d.Workloads = map[string][]round{}
-	defer func() { fmt.Print("\n", d.headlineTable()) }() // also after a failure
-	h.runAll(chosen, d.Workloads)
-	if complete && *outFlag != "" {
-		h.check(d.write(headlineFile))
-		for block, text := range d.headlineBlocks() {
-			replaceBlock(b, filepath.Join(*outFlag, pageOf[block]), block, text)
+	h.runAll(chosen, func(w workload, rounds []round) {
+		d.Workloads[w.name] = rounds
+		if complete {
+			h.check(d.write(s.file))
+			h.updatePage(s.block, s.text(&d))
 		}
-	}
+	})
+	fmt.Print("\n", d.headlineTable(chosen))
+	h.end()
 }
 
 // runAll warms Kafka up with every workload before it measures any, because a new workload makes the JVM recompile code
 // that they share.
-func (h *headline) runAll(chosen []workload, results map[string][]round) {
+func (h *headline) runAll(chosen []workload, store func(workload, []round)) {
 	warm := *warmFlag / 6
 	perWorkload := warm + 3*time.Duration(*roundsFlag)*(*timeFlag)
 	h.steps, h.planned = len(chosen), time.Duration(len(chosen))*(warm+perWorkload)
@@ -103,30 +112,43 @@ func (h *headline) runAll(chosen []workload, results map[string][]round) {
 	for _, w := range chosen {
 		if !w.restarts && !*aloneFlag && warm > 0 {
 			h.say("%s: warm Kafka up", w.name)
-			w.setUp(h).warmUp(h.rigs[0], warm)
-			h.cleanUp()
+			h.isolate(w.name+"-warm-up", func() {
+				defer h.cleanUp()
+				w.setUp(h).warmUp(h.rigs[0], warm)
+			})
 		}
 		h.done += warm
 	}
 	for _, w := range chosen {
 		h.step++
 		h.say("%s", w.name)
-		if w.restarts {
-			h.replaceBrokers(nil)
-		}
-		e := w.setUp(h)
-		if !w.restarts && warm > 0 {
-			if !*aloneFlag {
-				e.warmUp(h.rigs[0], warm)
+		h.isolate(w.name, func() {
+			defer h.cleanUp()
+			if w.restarts {
+				h.replaceBrokers(nil)
 			}
-			e.warmUp(h.tidemark(), *ownFlag)
-		}
-		for i := range *roundsFlag {
-			results[w.name] = append(results[w.name], h.runRound(w, e, i))
-		}
-		h.cleanUp()
+			e := w.setUp(h)
+			if !w.restarts {
+				h.warmUpBoth(e, warm)
+			}
+			var rounds []round
+			for i := range *roundsFlag {
+				rounds = append(rounds, h.runRound(w, e, i))
+			}
+			store(w, rounds)
+		})
 		h.done += perWorkload
 	}
+}
+
+func (h *headline) warmUpBoth(e experiment, forKafka time.Duration) {
+	if forKafka == 0 {
+		return
+	}
+	if !*aloneFlag {
+		e.warmUp(h.rigs[0], forKafka)
+	}
+	e.warmUp(h.tidemark(), *ownFlag)
 }
 
 // runRound measures each broker and the bound once. The brokers alternate in going first.
@@ -137,6 +159,7 @@ func (h *headline) runRound(w workload, e experiment, n int) (out round) {
 		r := h.rigs[(i+n)%len(h.rigs)]
 		h.check(syncAll(h.dir)) // one broker must not wait for the other's dirty pages
 		f := e.measure(r)
+		fmt.Printf("%s, %s, round %d: %v\n", r.name, w.name, n+1, f)
 		for _, row := range w.rows {
 			if _, ok := f[row.figure]; !ok {
 				h.b.Fatalf("%s: %s completed no request in a round; raise -time", w.name, r.name)
@@ -174,10 +197,11 @@ func (h *headline) replaceBrokers(settings map[string]string) {
 }
 
 func (h *headline) cleanUp() {
-	for _, undo := range slices.Backward(h.cleanups) {
-		undo()
-	}
+	cleanups := h.cleanups
 	h.cleanups = nil
+	for _, undo := range cleanups {
+		defer undo() // the others must run even if one fails
+	}
 }
 
 func (h *headline) topicName() string {

@@ -70,7 +70,7 @@ func (s *session) readEachWindow(ctx context.Context, t timetable, r *rig, admin
 	for s.step = 0; s.step <= s.steps; s.step++ {
 		pause(ctx, time.Until(t.due(int64(s.step)*windowBeats)))
 		s.check(context.Cause(ctx))
-		stolen, err := stolenTime()
+		_, stolen, err := unusedTime()
 		s.check(err)
 		cpu, err := cpuTime(r.process.PID())
 		s.check(err)

@@ -110,7 +110,9 @@ func revision() string {
 	if err != nil {
 		return "revision unknown"
 	}
-	changes, err := exec.Command("git", "status", "--porcelain", "--untracked-files=no", ":/").Output()
+	// The results of an earlier benchmark do not change the binary.
+	changes, err := exec.Command("git", "status", "--porcelain", "--untracked-files=no", ":/", ":/!*.md",
+		":/!test/bench/*.json").Output()
 	if err != nil || len(changes) > 0 {
 		return "revision " + strings.TrimSpace(string(rev)) + " with changes"
 	}

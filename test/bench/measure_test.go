@@ -129,6 +129,8 @@ type outcome struct {
 	ops, bytes int64
 	wall, cpu  time.Duration
 	otherCPU   time.Duration
+	jit        time.Duration
+	readCalls  int64
 	memory     figures
 }
 
@@ -164,10 +166,12 @@ func (m *meter) begin(ctx context.Context) {
 func (m *meter) count(ctx context.Context) {
 	defer close(m.over)
 	defer m.end()
+	jitBefore := jitTimes(m.pid)
+	callsBefore, callsErr := procNumber(m.pid, "io", "syscr")
 	start, ops, bytes := time.Now(), m.ops.Load(), m.bytes.Load()
 	before, err := cpuTime(m.pid)
 	otherBefore, otherErr := cpuTime(m.other)
-	if m.err = errors.Join(err, otherErr); m.err != nil {
+	if m.err = errors.Join(err, otherErr, callsErr); m.err != nil {
 		return
 	}
 	sample := time.NewTicker(100 * time.Millisecond)
@@ -188,9 +192,11 @@ func (m *meter) count(ctx context.Context) {
 	}
 	after, err := cpuTime(m.pid)
 	otherAfter, otherErr := cpuTime(m.other)
-	m.err = errors.Join(err, otherErr)
+	callsAfter, callsErr := procNumber(m.pid, "io", "syscr")
+	m.err = errors.Join(err, otherErr, callsErr)
 	m.out.wall, m.out.cpu, m.out.otherCPU = time.Since(start), after-before, otherAfter-otherBefore
 	m.out.ops, m.out.bytes = m.ops.Load()-ops, m.bytes.Load()-bytes
+	m.out.jit, m.out.readCalls = jitTimes(m.pid).since(jitBefore), callsAfter-callsBefore
 }
 
 func (m *meter) did(ops, bytes int) {
@@ -206,6 +212,15 @@ func (m *meter) took(latencies []time.Duration) {
 
 // figures are the numbers of one measurement. Their names, which bench.json has too, end with their unit.
 type figures map[string]float64
+
+func (f figures) String() string {
+	var pairs []string
+	for name, value := range f {
+		pairs = append(pairs, name+"="+number(value))
+	}
+	slices.Sort(pairs)
+	return strings.Join(pairs, " ")
+}
 
 // noteMemory raises the figures of memory to what a process holds now.
 func (f figures) noteMemory(pid int) error {
@@ -223,6 +238,9 @@ func (m *meter) figures() figures {
 	o := m.out
 	f := o.memory
 	f["coresUsed"], f["otherCoresUsed"] = o.cpu.Seconds()/o.wall.Seconds(), o.otherCPU.Seconds()/o.wall.Seconds()
+	if o.cpu > 0 {
+		f[jitPercent] = 100 * o.jit.Seconds() / o.cpu.Seconds()
+	}
 	if o.ops > 0 {
 		f["operationsPerSecond"] = float64(o.ops) / o.wall.Seconds()
 		f["cpuMicrosPerOperation"] = float64(o.cpu.Nanoseconds()) / 1000 / float64(o.ops)
@@ -231,6 +249,7 @@ func (m *meter) figures() figures {
 		gb := float64(o.bytes) / 1e9
 		f["megabytesPerSecond"] = gb * 1000 / o.wall.Seconds()
 		f["cpuSecondsPerGB"] = o.cpu.Seconds() / gb
+		f[readsPerMB] = float64(o.readCalls) / (gb * 1000)
 	}
 	if n := len(m.latencies); n > 0 {
 		slices.Sort(m.latencies)

@@ -15,6 +15,9 @@ import (
 )
 
 func medianAndRange(rounds []figures, name string) string {
+	if len(rounds) == 0 {
+		return "—"
+	}
 	var all []float64
 	for _, f := range rounds {
 		value, measured := f[name]
@@ -24,6 +27,17 @@ func medianAndRange(rounds []figures, name string) string {
 		all = append(all, value)
 	}
 	return fmt.Sprintf("%s (%s–%s)", number(median(all)), number(slices.Min(all)), number(slices.Max(all)))
+}
+
+// medianOf ignores rounds that lack the figure.
+func medianOf(rounds []figures, name string) float64 {
+	var values []float64
+	for _, f := range rounds {
+		if value, ok := f[name]; ok {
+			values = append(values, value)
+		}
+	}
+	return median(values)
 }
 
 // median returns NaN if there are no values.
@@ -42,13 +56,29 @@ func (s *session) publish(block, table string) {
 		return
 	}
 	fmt.Print("\n", table)
-	if *outFlag == "" {
-		return
-	}
-	if only() != "" {
+	if *outFlag != "" && only() != "" {
 		table += "\n" + s.doc.runLine()
 	}
-	replaceBlock(s.b, filepath.Join(*outFlag, pageOf[block]), block, table)
+	s.updatePage(block, table)
+}
+
+// updatePage writes a block, and the README's copies of its figures. It does nothing without -out.
+func (s *session) updatePage(block, text string) {
+	if *outFlag != "" {
+		replaceBlock(s.b, filepath.Join(*outFlag, pageOf[block]), block, text)
+		replaceBlock(s.b, filepath.Join(*outFlag, pageOf["performance"]), "performance", readmeTable(s.b, *outFlag))
+	}
+}
+
+func notMeasured(benchmark string) string {
+	return "Run `make bench-page ONLY=" + benchmark + "` to fill in this table.\n"
+}
+
+func incompleteNote(cases []string) string {
+	if len(cases) == 0 {
+		return ""
+	}
+	return "**The run did not complete** `" + strings.Join(cases, "`, `") + "`.\n"
 }
 
 func replaceBlock(t testing.TB, page, block, text string) {

@@ -25,7 +25,6 @@ const orderBytes = 350
 // twice in a row, so compaction has to rewrite every batch.
 func (s *session) orders(n, size int, codec record.Codec) (batches []record.Batch) {
 	rng := rand.New(rand.NewPCG(1, 1))
-	word := func() string { return vocabulary[rng.IntN(len(vocabulary))] }
 	o := record.DefaultBuilderOptions()
 	o.Codec = codec
 	var key, value []byte
@@ -33,16 +32,21 @@ func (s *session) orders(n, size int, codec record.Codec) (batches []record.Batc
 		b := record.NewBuilder(o)
 		for j := range int64((size + orderBytes/2) / orderBytes) {
 			key = fmt.Appendf(key[:0], "order-%d-%d", i, j/2)
-			value = fmt.Appendf(value[:0], `{"id":"%016x%016x","time":%d,"type":%q,"customer":{"id":%d,`+
-				`"email":"%s%d@example.com","region":%q},"items":[{"sku":"SKU-%06d","quantity":%d,"price":%.2f}],`+
-				`"currency":"EUR","status":%q,"source":"checkout-service","note":"%s %s %s %s"}`,
-				rng.Uint64(), rng.Uint64(), base+rng.Int64N(hour), word(), rng.IntN(1e6), word(), rng.IntN(1e4), word(),
-				rng.IntN(1e5), 1+rng.IntN(5), 200*rng.Float64(), word(), word(), word(), word(), word())
+			value = appendOrder(value[:0], rng)
 			s.check(b.Append(base+j, key, value, nil))
 		}
 		batches = append(batches, slices.Clone(b.Bytes()))
 	}
 	return batches
+}
+
+func appendOrder(dst []byte, rng *rand.Rand) []byte {
+	word := func() string { return vocabulary[rng.IntN(len(vocabulary))] }
+	return fmt.Appendf(dst, `{"id":"%016x%016x","time":%d,"type":%q,"customer":{"id":%d,`+
+		`"email":"%s%d@example.com","region":%q},"items":[{"sku":"SKU-%06d","quantity":%d,"price":%.2f}],`+
+		`"currency":"EUR","status":%q,"source":"checkout-service","note":"%s %s %s %s"}`,
+		rng.Uint64(), rng.Uint64(), base+rng.Int64N(hour), word(), rng.IntN(1e6), word(), rng.IntN(1e4), word(),
+		rng.IntN(1e5), 1+rng.IntN(5), 200*rng.Float64(), word(), word(), word(), word(), word())
 }
 
 // traffic describes what producers send. Each cycles through the batches and through the topic's partitions.
@@ -91,7 +95,8 @@ func (p *producer) nextFrame() []byte {
 		binary.BigEndian.PutUint64(part.Records[posProducerID:], uint64(p.id))
 		binary.BigEndian.PutUint16(part.Records[posProducerEpoch:], 0)
 		binary.BigEndian.PutUint32(part.Records[posSequence:], uint32(p.sequences[part.Partition]))
-		moveTo(part.Records, int(records), now-int64(records))
+		span := record.Batch(part.Records).MaxTimestamp() - record.Batch(part.Records).BaseTimestamp() + 1
+		moveTo(part.Records, int(span), now-span)
 		p.sequences[part.Partition] += records
 		p.next++
 	}

@@ -9,8 +9,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"tidemark/test/harness/must"
 )
 
 var profileFlag = flag.String("profile", "", "absolute `directory` for perf's profile of Tidemark in each workload")
@@ -21,19 +24,23 @@ func (h *headline) profile(r *rig) (stop func()) {
 	if *profileFlag == "" || h.measuring == "" || r.name != h.tidemark().name {
 		return func() {}
 	}
-	pid, file := r.process.PID(), filepath.Join(*profileFlag, h.measuring+".perf")
+	return recordProfile(h.b, r.process.PID(), h.measuring)
+}
+
+func recordProfile(b *testing.B, pid int, name string) (stop func()) {
+	file := filepath.Join(*profileFlag, name+".perf")
 	// A broker that is starting must not get ahead while perf attaches.
-	h.check(unix.Kill(pid, unix.SIGSTOP))
-	defer func() { h.check(unix.Kill(pid, unix.SIGCONT)) }()
+	must.Succeed(b, unix.Kill(pid, unix.SIGSTOP))
+	defer func() { must.Succeed(b, unix.Kill(pid, unix.SIGCONT)) }()
 	// perf records while its command runs, so the command's output marks the start, and closing its input ends it.
 	cmd := exec.Command("perf", "record", "-g", "-F", "999", "-o", file, "-p", strconv.Itoa(pid),
 		"--", "sh", "-c", "echo; cat")
 	cmd.Stderr = os.Stderr
 	in, errIn := cmd.StdinPipe()
 	out, errOut := cmd.StdoutPipe()
-	h.check(errors.Join(errIn, errOut, os.MkdirAll(*profileFlag, 0o755), cmd.Start()))
+	must.Succeed(b, errors.Join(errIn, errOut, os.MkdirAll(*profileFlag, 0o755), cmd.Start()))
 	if _, err := out.Read(make([]byte, 1)); err != nil {
-		h.b.Fatalf("perf did not start recording: %v", errors.Join(err, cmd.Wait()))
+		b.Fatalf("perf did not start recording: %v", errors.Join(err, cmd.Wait()))
 	}
-	return func() { h.check(errors.Join(in.Close(), cmd.Wait())) }
+	return func() { must.Succeed(b, errors.Join(in.Close(), cmd.Wait())) }
 }

@@ -71,6 +71,16 @@ func (s *session) end() {
 	}
 }
 
+// isolate runs a step as a sub-benchmark, so that its failure does not end the session. It reports success.
+func (s *session) isolate(name string, step func()) bool {
+	parent := s.b
+	defer func() { s.b = parent }()
+	return s.ctx.Err() == nil && parent.Run(name, func(b *testing.B) {
+		s.b = b
+		step()
+	})
+}
+
 // wants says whether a case or curve was selected.
 func (s *session) wants(name string) bool {
 	expression, err := regexp.Compile(*casesFlag)

@@ -97,23 +97,6 @@ func BenchmarkSlowDisk(b *testing.B) {
 	s.measureAll(migratedColumn, tidemark, *ownFlag)
 	s.scrub()
 	s.measureAll(tidemarkColumn, tidemark, *ownFlag)
-	if s.complete() && *outFlag != "" {
-		replaceBlock(b, filepath.Join(*outFlag, pageOf["cold-lookup"]), "cold-lookup", s.results.coldLookUps())
-	}
-}
-
-// coldLookUps returns the README's table.
-func (r slowResults) coldLookUps() string {
-	table := "| Timestamp lookups on a [cold disk](" + pageOf["slow-disk"] + ") | Kafka " + oracle.Version + " | " +
-		migratedColumn + " | Tidemark |\n|---|--:|--:|--:|\n"
-	for _, name := range []string{"steady-first", "bursty-first", "segments", "partitions"} {
-		row := slowDiskRows[slices.IndexFunc(slowDiskRows, func(row slowRow) bool { return row.name == name })]
-		table += fmt.Sprintf("| %s | %s | %s | %s |\n", row.label, r.median(kafkaColumn, row),
-			r.median(migratedColumn, row), r.median(tidemarkColumn, row))
-	}
-	return table + "\nThe simulated disk serves 64 reads at a time, with unlimited bandwidth. The last column " +
-		"applies once Tidemark has read\nKafka's segments in the background; those reads are not counted. Neither are " +
-		"those of the startup, which loads the size\nof each segment and the last index pages of each partition.\n"
 }
 
 // writeLogs leaves a directory that Kafka has shut down cleanly, with the logs that the selected cases need.

@@ -56,13 +56,7 @@ func (r slowResults) table(rows []slowRow, columns ...string) string {
 }
 
 func (r slowResults) median(column string, row slowRow) string {
-	var values []float64
-	for _, f := range r[[2]string{column, row.name}] {
-		if value, ok := f[row.figure]; ok {
-			values = append(values, value)
-		}
-	}
-	return number(median(values))
+	return number(medianOf(r[[2]string{column, row.name}], row.figure))
 }
 
 // slowRun is a run on a slow disk or link. It measures one column after the other.

@@ -28,17 +28,18 @@ type reading struct {
 	slow, verySlow int64         // produce requests of more than 25.6 and 102.4 ms inside the broker
 }
 
-// stolenTime returns how long an average core has so far been ready while the host ran something else.
-func stolenTime() (time.Duration, error) {
+// unusedTime returns how long an average core has been idle so far, and how long it has been ready while the host ran
+// something else.
+func unusedTime() (idle, stolen time.Duration, err error) {
 	stat, err := os.ReadFile("/proc/stat")
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	var other, stolen int64
+	var other, idleTicks, stolenTicks int64
 	_, err = fmt.Sscanf(string(stat), "cpu %d %d %d %d %d %d %d %d",
-		&other, &other, &other, &other, &other, &other, &other, &stolen)
-	const tick = 10 * time.Millisecond
-	return time.Duration(stolen) * tick / time.Duration(runtime.NumCPU()), err
+		&other, &other, &other, &idleTicks, &other, &other, &other, &stolenTicks)
+	perTick := clockTick / time.Duration(runtime.NumCPU())
+	return time.Duration(idleTicks) * perTick, time.Duration(stolenTicks) * perTick, err
 }
 
 const windowHead = "| CPU time that the host took | seconds | p50, ms | p99, ms | p99.9, ms | slowest, ms " +

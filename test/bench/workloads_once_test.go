@@ -12,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/harness/proc"
 )
@@ -33,10 +32,25 @@ func (h *headline) compaction() experiment {
 	}
 }
 
-// compact writes a segment, and measures from enabling compaction until the cleaner has replaced the segment.
+// compact measures one compaction, and checks that it removed half of the records.
 func (h *headline) compact(r *rig, batches []record.Batch) figures {
 	d := data{topic: h.topicName(), partitions: 1, configs: with(kept, "segment.ms", fmt.Sprint(10*minute))}
 	h.check(r.prepare(h.ctx, d))
+	ends, f := h.fillAndCompact(r, d, batches)
+	w := dial(h.b, r.addr)
+	defer w.conn.Close()
+	c := newConsumer(d.topic, 0, []int64{0})
+	h.check(c.readTo(w, ends, &meter{}))
+	if want := int(ends[0]/2 + 1); c.records != want {
+		h.b.Fatalf("%s has %d records after compaction, want %d", r.name, c.records, want)
+	}
+	h.check(deleteTopic(h.ctx, r.addr, d.topic))
+	return f
+}
+
+// fillAndCompact writes a segment, and measures from enabling compaction until the cleaner has replaced the segment.
+// It also returns the end offset. The topic's segment.ms must be less than 20 minutes.
+func (h *headline) fillAndCompact(r *rig, d data, batches []record.Batch) ([]int64, figures) {
 	ends := h.fill(r, traffic{d, batches, 1}, len(batches))
 	w := dial(h.b, r.addr)
 	defer w.conn.Close()
@@ -44,7 +58,7 @@ func (h *headline) compact(r *rig, batches []record.Batch) figures {
 	moveTo(last, 1, time.Now().UnixMilli()+20*minute) // rolls the segment
 	h.check(w.appendOne(d.topic, last))
 	ends[0]++
-	segment := filepath.Join(r.dir, d.topic+"-0", layout.FileName(0, layout.Log))
+	segment := firstSegment(r.dir, d.topic, 0)
 	before, err := os.Stat(segment)
 	h.check(errors.Join(err, syncAll(r.dir)))
 	f := h.once(r, func() {
@@ -58,13 +72,7 @@ func (h *headline) compact(r *rig, batches []record.Batch) figures {
 		}
 	})
 	pause(h.ctx, 100*time.Millisecond) // readers may switch to the new segment after its rename
-	c := newConsumer(d.topic, 0, []int64{0})
-	h.check(c.readTo(w, ends, &meter{}))
-	if want := int(ends[0]/2 + 1); c.records != want {
-		h.b.Fatalf("%s has %d records after compaction, want %d", r.name, c.records, want)
-	}
-	h.check(deleteTopic(h.ctx, r.addr, d.topic))
-	return f
+	return ends, f
 }
 
 // firstLookUp gives the brokers the same log under a new name in each round. Tidemark needs a restart to open it, so a

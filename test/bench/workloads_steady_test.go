@@ -43,7 +43,12 @@ func (h *headline) recompress() experiment {
 }
 
 func (h *headline) largeGzip() experiment {
-	t := traffic{h.newTopic(4), h.orders(variants, 256<<10, record.Gzip), 1}
+	return h.compressed(h.orders(variants, 256<<10, record.Gzip))
+}
+
+// compressed is the experiment of four producers whose batches the broker validates and stores unchanged.
+func (h *headline) compressed(batches []record.Batch) experiment {
+	t := traffic{h.newTopic(4), batches, 1}
 	return h.saturated(t, 4, func() figures { return figures{cpuEach: h.codecMicros(t.batches, record.None, 0)} })
 }
 
@@ -141,10 +146,15 @@ func (h *headline) offsetCommits() experiment {
 	}, nil)
 }
 
-func (h *headline) olderData() experiment {
-	const size = 500e6
+func (h *headline) olderData(size, batchBytes int) experiment {
 	d := h.newTopic(1, "retention.bytes", "-1")
-	ends := h.fillAll(d, size, 16<<10)
+	e := h.reread(d, h.fillAll(d, size, batchBytes), false)
+	e.bound = func() figures { return figures{cpuPerGB: h.checksumSeconds(d) * 1e9 / float64(size / *shrinkFlag)} }
+	return e
+}
+
+// reread is the experiment of a consumer that reads a partition repeatedly.
+func (h *headline) reread(d data, ends []int64, compacted bool) experiment {
 	old := time.Now().Add(3 * time.Second) // Tidemark does not verify the appends of the last two seconds
 	return h.steady(func(ctx context.Context, r *rig, m *meter) error {
 		if r == h.tidemark() {
@@ -152,9 +162,11 @@ func (h *headline) olderData() experiment {
 		}
 		return r.each(ctx, m, 1, func(ctx context.Context, _ int, w *wire) (err error) {
 			for ctx.Err() == nil && err == nil {
-				err = newConsumer(d.topic, 0, []int64{0}).readTo(w, ends, m)
+				c := newConsumer(d.topic, 0, []int64{0})
+				c.compacted = compacted
+				err = c.readTo(w, ends, m)
 			}
 			return err
 		})
-	}, func() figures { return figures{cpuPerGB: h.checksumSeconds(d) / (size / 1e9) * float64(*shrinkFlag)} })
+	}, nil)
 }

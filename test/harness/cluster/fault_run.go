@@ -38,7 +38,7 @@ type injection struct {
 // StartFaultRun starts all workloads that the cluster supports, on topics whose names begin with topic.
 func (c *Cluster) StartFaultRun(t *testing.T, topic string, rng *rand.Rand) *FaultRun {
 	t.Helper()
-	c.allowApplication(t, topic)
+	c.AllowApplication(t, topic)
 	c.CreateTopic(t, topic, map[string]string{"min.insync.replicas": "2", "segment.ms": c.interval(2 * time.Second)},
 		c.spreadAssignment()...)
 	r := &FaultRun{Workload: c.StartWorkload(t, topic), t: t, rng: rng, Counts: map[string]int{}}

@@ -121,11 +121,14 @@ func (c *Cluster) dialClient(ctx context.Context, protocol, addr string) (net.Co
 }
 
 // ToolArgs returns the arguments with which a tool logs in with all permissions.
-func (c *Cluster) ToolArgs(t testing.TB) []string {
+func (c *Cluster) ToolArgs(t testing.TB) []string { return c.ToolArgsOf(t, AdminUser) }
+
+// ToolArgsOf returns the arguments with which a tool logs in as a user.
+func (c *Cluster) ToolArgsOf(t testing.TB, user string) []string {
 	if c.security == nil {
 		return nil
 	}
-	return []string{"--command-config", node.WriteProperties(t, c.security.clientSettings(AdminUser))}
+	return []string{"--command-config", node.WriteProperties(t, c.security.clientSettings(user))}
 }
 
 func (s *security) clientSettings(user string) map[string]string {
@@ -147,9 +150,9 @@ func (n *Node) ConnAs(t *testing.T, user scram.Auth) *peer.Conn {
 	return conn
 }
 
-// allowApplication gives the application all topics, groups and transactional ids with a prefix. A broker that shows a
+// AllowApplication gives the application all topics, groups and transactional ids with a prefix. A broker that shows a
 // topic which was created later also knows these ACLs.
-func (c *Cluster) allowApplication(t testing.TB, prefix string) {
+func (c *Cluster) AllowApplication(t testing.TB, prefix string) {
 	if c.security == nil {
 		return
 	}

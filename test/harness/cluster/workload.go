@@ -71,7 +71,7 @@ var DefaultAssignment = [][]int32{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}}
 // partitions on the first three brokers, and broker n leads partition n-1.
 func (c *Cluster) StartWorkload(t testing.TB, topic string) *Workload {
 	t.Helper()
-	c.allowApplication(t, topic)
+	c.AllowApplication(t, topic)
 	c.CreateTopic(t, topic, map[string]string{"min.insync.replicas": "2", "segment.bytes": "1048576"},
 		DefaultAssignment...)
 	w := c.NewWorkload(t, topic)

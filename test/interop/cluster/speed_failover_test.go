@@ -40,8 +40,8 @@ const failoverTopic = "failover"
 type failoverCluster struct {
 	*cluster.Cluster // nil if the flags leave the program out
 	disks            map[*cluster.Node]*loopDisk
-	rounds           map[outage][]round
-	stalled          map[outage]bool // writes did not resume, so the outage is not repeated
+	rounds           map[outage][]float64 // seconds
+	stalled          map[outage]bool      // writes did not resume, so the outage is not repeated
 }
 
 // BenchmarkFailover measures how long acks=all writes fail when one of three combined nodes is lost, or its disk hangs.
@@ -65,7 +65,8 @@ func BenchmarkFailover(b *testing.B) {
 }
 
 func startFailoverCluster(b *testing.B, kind cluster.Program) *failoverCluster {
-	c := &failoverCluster{disks: map[*cluster.Node]*loopDisk{}, rounds: map[outage][]round{}, stalled: map[outage]bool{}}
+	c := &failoverCluster{disks: map[*cluster.Node]*loopDisk{}, rounds: map[outage][]float64{},
+		stalled: map[outage]bool{}}
 	if *speedRows[kind] == "none" {
 		return c
 	}
@@ -86,7 +87,7 @@ func (c *failoverCluster) summarize(o outage) (median float64, cell string) {
 	if c.stalled[o] {
 		return 0, fmt.Sprintf("not within %.0f", failoverLimit.Seconds())
 	}
-	return figure{decimals: 2, of: func(r round) float64 { return r.elapsed.Seconds() }}.summarize(c.rounds[o])
+	return medianAndRange(c.rounds[o])
 }
 
 // nextVictim restores the cluster, so that each node leads a partition, and picks a node for an outage.
@@ -135,7 +136,7 @@ func (o outage) measure(b *testing.B, clusters ...*failoverCluster) {
 				defer c.disks[n].fsfreeze(b, "--unfreeze")
 			}
 			c.stalled[o] = !c.awaitWrites(b, c.Others(n), *failoverLimit)
-			c.rounds[o] = append(c.rounds[o], round{elapsed: time.Since(began)})
+			c.rounds[o] = append(c.rounds[o], time.Since(began).Seconds())
 		})
 	}
 	if waiting.Wait(); b.Failed() {

@@ -14,41 +14,16 @@ import (
 	"tidemark/test/harness/proc"
 )
 
-// figure is a row of the report.
-type figure struct {
-	name     string
-	decimals int
-	of       func(round) float64
-}
-
-var (
-	pacedFigures = []figure{
-		{"p50, ms", 2, func(r round) float64 { return r.p50.Seconds() * 1000 }},
-		{"p99, ms", 1, func(r round) float64 { return r.p99.Seconds() * 1000 }},
-		{"CPU, % of a core", 0, func(r round) float64 { return 100 * r.cpu.Seconds() / r.elapsed.Seconds() }},
-	}
-	floodFigures = []figure{
-		{"throughput, MiB/s", 0, func(r round) float64 { return r.sentMiB / r.elapsed.Seconds() }},
-		{"CPU, s per GiB", 1, func(r round) float64 { return r.cpu.Seconds() * 1024 / r.sentMiB }},
-		{"resident memory, MiB", 0, func(r round) float64 { return r.residentMiB }},
-		{"anonymous memory, MiB", 0, func(r round) float64 { return r.anonymousMiB }},
-	}
-)
-
 // unmeasured fills the cell of a figure that the flags leave out.
 const unmeasured = "–"
 
-func (f figure) summarize(rounds []round) (median float64, cell string) {
+func medianAndRange(rounds []float64) (median float64, cell string) {
 	if len(rounds) == 0 {
 		return 0, unmeasured
 	}
-	var all []float64
-	for _, r := range rounds {
-		all = append(all, f.of(r))
-	}
-	slices.Sort(all)
+	all := slices.Sorted(slices.Values(rounds))
 	median = all[len(all)/2]
-	return median, fmt.Sprintf("%.*f (%.*f–%.*f)", f.decimals, median, f.decimals, all[0], f.decimals, all[len(all)-1])
+	return median, fmt.Sprintf("%.2f (%.2f–%.2f)", median, all[0], all[len(all)-1])
 }
 
 func tableHead(subject string) []byte {
@@ -73,27 +48,6 @@ func publish(b *testing.B, section, command, tables string) {
 	origin := fmt.Sprintf("Measured in a separate run at %s: `%s`. Tidemark: revision %s.",
 		time.Now().UTC().Format("2006-01-02T15:04Z"), command, strings.TrimSpace(revision.Stdout))
 	manual.Section(b, *speedPage, section, tables+"\n"+origin+"\n\n", true)
-}
-
-func loadsReport(kafka, ours *contender) string {
-	if len(kafka.rounds)+len(ours.rounds) == 0 {
-		return ""
-	}
-	text := tableHead("load")
-	for _, p := range paces {
-		name, figures := fmt.Sprintf("%d records/s of %d B", p.rate, p.recordBytes), pacedFigures
-		if p.rate == 0 {
-			name, figures = fmt.Sprintf("full speed, records of %d B", p.recordBytes), floodFigures
-		}
-		name += ", `acks=" + p.acks + "`"
-		for _, f := range figures {
-			theirs, theirCell := f.summarize(kafka.rounds[p])
-			own, ownCell := f.summarize(ours.rounds[p])
-			text = fmt.Appendf(text, "| %s | %s | %s | %s | %s |\n", name, f.name, theirCell, ownCell, ratioCell(own, theirs))
-			name = ""
-		}
-	}
-	return string(text)
 }
 
 func scaleReport(kafka, ours *contender) string {

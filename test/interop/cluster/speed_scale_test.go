@@ -39,7 +39,7 @@ func (c *contender) measureScale(b *testing.B) {
 	}
 	var alone writes
 	if c.wants("write") {
-		c.warmUp(5, func() { c.writeInTurn(b) })
+		c.warmUp(func() { c.writeInTurn(b) })
 		alone = c.measureWrites(b)
 	}
 	topics := c.createIdle(b)
@@ -148,7 +148,7 @@ func (c *contender) writeInTurn(b *testing.B) (latencies []time.Duration) {
 	for began := time.Now(); time.Since(began) < *speedRound/3; {
 		record := &kgo.Record{Topic: "paced", Partition: int32(len(latencies) % 3), Value: make([]byte, 100)}
 		handed := time.Now()
-		must.Succeed(b, c.clients["all"].ProduceSync(ctx, record).FirstErr())
+		must.Succeed(b, c.client.ProduceSync(ctx, record).FirstErr())
 		latencies = append(latencies, time.Since(handed))
 	}
 	return latencies
@@ -163,16 +163,15 @@ func (c *contender) noteWrites(alone, beside writes) {
 		c.note(one.subject, "p99, ms", one.p99.Seconds()*1000)
 		c.note(one.subject, "CPU, ms", one.cpu.Seconds()*1000)
 	}
-	c.note("with them ÷ without them", "p50", beside.p50.Seconds()/alone.p50.Seconds())
 }
 
 func (c *contender) measureIdle(b *testing.B) {
 	before, _ := c.usage(b)
 	began := time.Now()
 	time.Sleep(time.Duration(*speedRounds) * *speedRound)
-	after, held := c.usage(b)
+	after, anonymousMiB := c.usage(b)
 	c.note("no client", "CPU, % of a core", 100*(after-before).Seconds()/time.Since(began).Seconds())
-	c.note("no client", "anonymous memory, MiB", held.anonymousMiB)
+	c.note("no client", "anonymous memory, MiB", anonymousMiB)
 }
 
 // measureReturn starts a broker that has missed one record in each partition.

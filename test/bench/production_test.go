@@ -1,0 +1,119 @@
+//go:build linux && (oracle || long)
+
+package bench
+
+import (
+	"flag"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"tidemark/test/harness/cluster"
+	"tidemark/test/harness/oracle"
+)
+
+var (
+	loadTimeFlag  = flag.Duration("load-time", 8*time.Second, "how long Production measures a load in each round")
+	kafkaTimeFlag = flag.Duration("kafka-time", 13*time.Minute, "limit for Kafka's startup and rounds in Production")
+)
+
+// perfLoad is a run of kafka-producer-perf-test.
+type perfLoad struct {
+	name              string
+	recordBytes, rate int
+	options           string
+}
+
+const (
+	unthrottled = -1
+	// singleRecords gives both brokers the same batches, whatever their latency.
+	singleRecords = "--command-property linger.ms=0 batch.size=0 " +
+		"partitioner.class=org.apache.kafka.clients.producer.RoundRobinPartitioner"
+)
+
+var perfLoads = []perfLoad{
+	{"full", 1000, unthrottled, "--command-property linger.ms=100"},
+	{"tiny", 100, 2000, "--command-property linger.ms=0"},
+	{"single", 100, 2000, singleRecords},
+	{"transactions", 1000, 1000, "--command-property linger.ms=20 --transaction-duration-ms 100 " +
+		"--transactional-id " + securedTopic},
+	{"steady", 1000, 1000, "--command-property linger.ms=20"},
+	{"light", 100, 50, singleRecords},
+}
+
+// production is a run of the production benchmark.
+type production struct {
+	*session
+	loads   []perfLoad
+	results document
+	tools   *oracle.Kafka
+}
+
+// BenchmarkProduction measures three secured nodes with Kafka's perf tools. Only one cluster runs at a time, because
+// an idle Kafka cluster takes a noticeable share of a small machine.
+//
+//	make bench-page ONLY=Production
+//	make bench-kafka ONLY=Production BENCHFLAGS="-alone -cases tiny -rounds 1 -profile /tmp"
+func BenchmarkProduction(b *testing.B) {
+	p := &production{session: newSession(b)}
+	p.loads = slices.DeleteFunc(slices.Clone(perfLoads), func(l perfLoad) bool { return !p.wants(l.name) })
+	if len(p.loads) == 0 {
+		b.Logf("-cases %q matches no load", *casesFlag)
+		return
+	}
+	if *roundsFlag < 1 || *loadTimeFlag < time.Second {
+		b.Fatal("-rounds must be at least 1, and -load-time at least 1s")
+	}
+	p.tools = perfTools(b)
+	r := &clusterResults{Counted: *roundsFlag, Kafka: series{}, Tidemark: series{}}
+	p.results = p.doc.header("")
+	p.results.Cluster = r
+	p.isolate("Tidemark", func() {
+		c := startSecured(p.b, p.tools, cluster.Go)
+		for range 1 + r.Counted { // the first round warms up the clients
+			p.runRound(c, r.Tidemark)
+		}
+	})
+	if !*aloneFlag {
+		p.isolate("Kafka", p.runKafka)
+	}
+	fmt.Print("\n", p.results.productionBlock())
+	p.end()
+}
+
+// runKafka repeats the rounds until Kafka is warm, or until another one would exceed the time limit.
+func (p *production) runKafka() {
+	deadline, r := time.Now().Add(*kafkaTimeFlag), p.results.Cluster
+	c := startSecured(p.b, p.tools, cluster.Java)
+	for {
+		began := time.Now()
+		p.runRound(c, r.Kafka)
+		if len(r.stillWarming()) == 0 || time.Until(deadline) < time.Since(began) {
+			return
+		}
+	}
+}
+
+// runRound measures each load once, and stores each result immediately. It omits a load that has failed twice.
+func (p *production) runRound(c *securedCluster, results series) {
+	for _, l := range p.loads {
+		p.check(p.ctx.Err())
+		p.check(c.checkProcesses())
+		if c.failures[l.name] == 2 {
+			continue
+		}
+		var f figures
+		if !p.isolate(l.name, func() { f = c.measure(p.b, l) }) {
+			c.failures[l.name]++
+			continue
+		}
+		results[l.name] = append(results[l.name], f)
+		fmt.Printf("%s  %s, %s, round %d: %v\n", time.Now().Format(time.TimeOnly), c.Brokers[0].Program, l.name,
+			len(results[l.name]), f)
+		if len(p.loads) == len(perfLoads) && !*aloneFlag && *profileFlag == "" {
+			p.check(p.results.write(productionFile))
+			p.updatePage("production", p.results.productionBlock())
+		}
+	}
+}
