@@ -3,7 +3,7 @@
 //
 //   - layout: the names of directories and files
 //   - logconfig: the topic configs of a log
-//   - filecache: the limit on open files
+//   - filecache: the limit on open files, and advice to the page cache
 //   - readpool: parallel disk reads for requests, and their limits
 //   - batchlog: reads a .log file that may be corrupt
 //   - index: .index, .timeindex and .txnindex

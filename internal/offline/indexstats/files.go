@@ -3,12 +3,14 @@ package indexstats
 import (
 	"cmp"
 	"io/fs"
+	"math"
 	"path/filepath"
 	"syscall"
 
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/filecache"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
@@ -54,7 +56,7 @@ func usedBytes(f vfs.File, name string, info fs.FileInfo, active bool) (int64, e
 		return end, nil
 	}
 	rawlog.DisableReadAhead(f)
-	defer preserveResidency(f, end)()
+	defer filecache.FindUncached(f, end).Evict(f, 0, math.MaxInt64) // or a measurement would find the pages read here
 	entries, err := rawlog.CountEntries(f, end, width)
 	return entries * width, err
 }

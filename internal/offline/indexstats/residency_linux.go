@@ -1,15 +1,13 @@
 package indexstats
 
 import (
-	"fmt"
 	"io/fs"
 	"os"
 	"syscall"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 
-	"tidemark/vfs"
+	"tidemark/internal/storage/filecache"
 )
 
 var pageSize = int64(os.Getpagesize())
@@ -32,34 +30,14 @@ func whyResidencyUnknown(name string, info fs.FileInfo) string {
 	return "the kernel reports this only to the file's owner and to users who may write to it"
 }
 
-// resident runs mincore on a file in chunks, and calls visit with each result, which has one byte per page.
+// resident calls visit with the [filecache.Residency] of each chunk of a file.
 func resident(fd uintptr, size int64, visit func(pages []byte)) error {
-	vec := make([]byte, (min(mapChunk, size)+pageSize-1)/pageSize)
 	for pos := int64(0); pos < size; pos += mapChunk {
-		n := min(mapChunk, size-pos)
-		data, err := unix.Mmap(int(fd), pos, int(n), unix.PROT_READ, unix.MAP_SHARED)
+		pages, err := filecache.Residency(fd, pos, min(mapChunk, size-pos))
 		if err != nil {
-			return fmt.Errorf("map: %w", err)
+			return err
 		}
-		part := vec[:(n+pageSize-1)/pageSize]
-		err = mincore(data, part)
-		if unmapErr := unix.Munmap(data); err == nil {
-			err = unmapErr
-		}
-		if err != nil {
-			return fmt.Errorf("mincore: %w", err)
-		}
-		visit(part)
-	}
-	return nil
-}
-
-// mincore asks which pages of a mapping are resident; vec has a byte for each.
-func mincore(data, vec []byte) error {
-	_, _, errno := syscall.Syscall(syscall.SYS_MINCORE, uintptr(unsafe.Pointer(&data[0])), uintptr(len(data)),
-		uintptr(unsafe.Pointer(&vec[0])))
-	if errno != 0 {
-		return errno
+		visit(pages)
 	}
 	return nil
 }
@@ -68,40 +46,18 @@ const sampledPages = 32
 
 // sampleResident samples evenly spaced pages and returns the fraction that is resident, or -1 on failure.
 func sampleResident(fd uintptr, size int64) float64 {
-	data, err := unix.Mmap(int(fd), 0, int(size), unix.PROT_READ, unix.MAP_SHARED)
-	if err != nil {
+	if size <= 0 {
 		return -1
 	}
-	defer func() { _ = unix.Munmap(data) }()
 	pages := (size + pageSize - 1) / pageSize
-	n, found, vec := min(pages, sampledPages), 0, make([]byte, 1)
+	n, found := min(pages, sampledPages), 0
 	for i := range n {
 		page := (2*i + 1) * pages / (2 * n)
-		if mincore(data[page*pageSize:][:1], vec) != nil {
+		cached, err := filecache.Residency(fd, page*pageSize, 1)
+		if err != nil {
 			return -1
 		}
-		found += int(vec[0] & 1)
+		found += int(cached[0])
 	}
 	return float64(found) / float64(n)
-}
-
-// preserveResidency returns a function that evicts those pages in the first size bytes of a file that are not cached
-// now. Without it, a measurement would find the pages that it has read itself.
-func preserveResidency(f vfs.File, size int64) (restore func()) {
-	var before []byte
-	fd, ok := f.Fd()
-	if !ok || resident(fd, size, func(pages []byte) { before = append(before, pages...) }) != nil {
-		return func() {}
-	}
-	return func() {
-		from := int64(0)
-		for i, page := range append(before, 1) {
-			if pos := int64(i) * pageSize; page&1 != 0 {
-				if from < pos {
-					_ = unix.Fadvise(int(fd), from, pos-from, unix.FADV_DONTNEED) // only a hint
-				}
-				from = pos + pageSize
-			}
-		}
-	}
 }

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-
-	"tidemark/vfs"
 )
 
 var pageSize = int64(os.Getpagesize())
@@ -17,5 +15,3 @@ func whyResidencyUnknown(string, fs.FileInfo) string { return "only supported on
 func resident(uintptr, int64, func([]byte)) error { return errors.ErrUnsupported }
 
 func sampleResident(uintptr, int64) float64 { return -1 }
-
-func preserveResidency(vfs.File, int64) (restore func()) { return func() {} }

@@ -1,9 +1,12 @@
 package readpool
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
+
+	"tidemark/internal/storage/filecache"
 )
 
 const seesPageCache = true
@@ -19,6 +22,10 @@ func Resident(fd uintptr, pos, n int64) bool {
 		var out unix.Cachestat_t
 		in.Off, in.Len = uint64(pos), uint64(n)
 		err := unix.Cachestat(uint(fd), &in, &out, 0)
+		if err == nil && out.Cache == 0 { // on overlayfs, only mincore sees the pages of the underlying file
+			pages, err := filecache.Residency(fd, pos, n)
+			return err == nil && !slices.Contains(pages, 0)
+		}
 		if err == nil {
 			return out.Cache >= uint64((pos+n-1)/pageSize-pos/pageSize+1)
 		}
