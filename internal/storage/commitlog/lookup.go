@@ -14,9 +14,9 @@ import (
 //   - logView.generation signals that a truncation or compaction has changed the batches. Any result is then discarded.
 //   - errGone signals that a segment of the view cannot be used any more. [Reader.outdated] decides whether there is a
 //     newer view to try; if there is none, the log was closed. Callers never see errGone.
-//   - errLowered signals that the largest timestamp of a segment has decreased, which corruption can cause within one
-//     view. The cached maxima are then computed again. A maximum that is too high only makes OffsetForTime begin too
-//     early, but it makes MaxTimestamp pick the wrong segment, so only the latter starts over.
+//   - [segment.Env.Corrections] signals that a check has corrected the largest timestamp of a segment, so the lookup
+//     may have picked the wrong one. errLowered also covers the remote segments of an offline log, whose metadata can
+//     be too high. That makes OffsetForTime only begin too early, but MaxTimestamp must start over.
 //
 // A lookup may find corruption, but it never changes the list of segments. It calls afterRead, so that the writer can
 // roll a corrupt active segment.
@@ -46,7 +46,7 @@ func (t TieredLog) OffsetForTime(ts, upTo int64, trace *Trace) (f TimestampOffse
 	}
 	for r := t.log; ; {
 		trace.Reset()
-		v := r.view.Load()
+		v, corrections := r.view.Load(), r.env.Corrections()
 		remote, err := t.remoteRange(v)
 		if err != nil {
 			return TimestampOffset{}, false, err
@@ -55,7 +55,7 @@ func (t TieredLog) OffsetForTime(ts, upTo int64, trace *Trace) (f TimestampOffse
 		if errors.Is(err, ErrRemote) {
 			return TimestampOffset{}, false, err
 		}
-		if t.outdated(v, &remote, err) {
+		if r.env.Corrections() != corrections || t.outdated(v, &remote, err) {
 			continue
 		}
 		r.afterRead()
@@ -83,13 +83,13 @@ func (r *Reader) MaxTimestamp(upTo int64) (TimestampOffset, bool, error) {
 // MaxTimestamp is like [Reader.MaxTimestamp], but also searches remote segments.
 func (t TieredLog) MaxTimestamp(upTo int64) (f TimestampOffset, ok bool, err error) {
 	for r := t.log; ; {
-		v := r.view.Load()
+		v, corrections := r.view.Load(), r.env.Corrections()
 		remote, err := t.remoteRange(v)
 		if err != nil {
 			return TimestampOffset{}, false, err
 		}
 		f, ok, err = t.searchMax(v, &remote)
-		if errors.Is(err, errLowered) || t.outdated(v, &remote, err) {
+		if errors.Is(err, errLowered) || r.env.Corrections() != corrections || t.outdated(v, &remote, err) {
 			continue
 		}
 		r.afterRead()

@@ -39,18 +39,13 @@ type maximaKey struct {
 func (m *maxTimestamps) reset() { m.current.Store(nil) }
 
 // running returns the running maxima of the inactive segments in v.segments[first:]. The result may end at the first
-// maximum that is at least ts.
+// maximum that is at least ts. It is outdated if [segment.Env.Corrections] has changed during the call.
 func (m *maxTimestamps) running(v *logView, first int, ts int64) ([]int64, error) {
-	for {
-		corrections := m.env.Corrections()
-		values, err := m.estimate(v, first, ts)
-		if skipped, _ := slices.BinarySearch(values, ts); skipped > 0 {
-			_, err = v.segments[first+skipped-1].LargestTimestamp()
-		}
-		if err != nil || m.env.Corrections() == corrections {
-			return values, err
-		}
+	values, err := m.estimate(v, first, ts)
+	if skipped, _ := slices.BinarySearch(values, ts); skipped > 0 {
+		_, err = v.segments[first+skipped-1].LargestTimestamp()
 	}
+	return values, err
 }
 
 func (m *maxTimestamps) estimate(v *logView, first int, ts int64) ([]int64, error) {

@@ -6,8 +6,8 @@ import (
 )
 
 // EstimateLargest is like [Segment.LargestTimestamp], but for a segment without [Metadata] it may read only the end of
-// the time index, as Kafka does. It does so if the index is certainly complete, and the log has a scrub that will check
-// it. The result is wrong only if the timestamp of the last entry is corrupt and still above the one before it.
+// the time index, as Kafka does, provided that the log has a scrub that will check it. The result is wrong only if the
+// file was shortened by whole entries, or if its last timestamp is corrupt and still above the one before it.
 // [Env.Corrections] changes when a check finds that out.
 func (s *Segment) EstimateLargest() (int64, error) {
 	s.LoadMetadata()
@@ -23,8 +23,9 @@ func (s *Segment) EstimateLargest() (int64, error) {
 	return s.LargestTimestamp()
 }
 
-// closingEntry returns the last entry of the time index, if no later one can have been lost: either it names the last
-// offset of the segment, or the seal of an earlier release confirms it. It leaves all errors to the regular check.
+// closingEntry returns the last entry of the time index, if it is plausible or the seal of an earlier release confirms
+// it. The index of an active segment is preallocated, so the entries that a crash has lost are zeros, which are out of
+// order. All errors are left to the regular check.
 func (s *Segment) closingEntry() (last index.TimeEntry, ok bool) {
 	if _, outdated, _ := s.storedMetadata(); outdated || !s.Acquire() {
 		return last, false
@@ -42,5 +43,8 @@ func (s *Segment) closingEntry() (last index.TimeEntry, ok bool) {
 		return last, err == nil && size == seal.SizeBytes && modified.UnixMilli() <= seal.VerifiedMs &&
 			last == seal.Largest && len(seal.Corruption) == 0
 	}
-	return last, last.Offset == s.limit.Load()-1 && last.Timestamp > 0 && checkTimeTail(times, 2) == nil
+	if info, err := s.env.Files.FS().Stat(times.Name()); err != nil || info.Size()%index.TimeEntrySize != 0 {
+		return last, false
+	}
+	return last, last.Offset < s.limit.Load() && last.Timestamp > 0 && checkTimeTail(times, 2) == nil
 }
