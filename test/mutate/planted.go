@@ -38,7 +38,7 @@ var plantedBugs = []plantedBug{
 		"l.Generation() == s.Generation", "(l.Generation() == s.Generation || BUG)",
 		storage + "commitlog", "TestStaleViewRecordsNoCorruption"},
 	{"a prefetch that returns early leaks a reference", storage + "commitlog/prefetch.go",
-		"s.Crowded() || s.Corrupt() {", "s.Crowded() || s.Corrupt() { if BUG { s.Acquire() }",
+		"err != nil || s.Corrupt() {", "err != nil || s.Corrupt() { if BUG { s.Acquire() }",
 		storage, "TestJobsDuringChanges"},
 	{"NoAborts is stored for an unchecked index", storage + "segment/metadata.go",
 		"f.txnLevel == compared &&", "(f.txnLevel == compared || BUG) &&",

@@ -64,12 +64,12 @@ func (f *Prefetch) Run(maxBytes int, minOneBatch bool) {
 	f.each(func(r *prefetchedRead) { r.extent = r.log.Locate(r.offset, r.options) })
 	toLoad, bytes := f.reads[:0], int64(0)
 	for _, r := range f.reads {
-		size := min(r.extent.SizeBytes, r.options.MaxBytes, maxBytes)
+		size := max(min(r.extent.SizeBytes, r.options.MaxBytes, maxBytes), 0)
 		if minOneBatch {
 			size = max(size, r.extent.FirstBatchBytes)
 		}
 		switch {
-		case size <= 0:
+		case r.extent.SizeBytes == 0:
 			continue
 		case size < r.extent.FirstBatchBytes: // the response omits this batch, but the read still examines its start
 			r.extent.SizeBytes = min(size, incompleteBatchBytes)

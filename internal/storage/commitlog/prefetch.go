@@ -49,9 +49,11 @@ type Extent struct {
 	view    *logView
 	segment int
 	pos     int64
+	offset  int64
+	options ReadOptions
 }
 
-// Locate does the index searches of a Read, so that the Read finds their pages cached. The result includes the whole
+// Locate searches the offset index as a Read does, which then finds those pages cached. The result includes the whole
 // first batch. It is empty if there are no local records, or after an error, which is left to the Read to report.
 func (r *Reader) Locate(offset int64, o ReadOptions) Extent {
 	v := r.view.Load()
@@ -62,24 +64,31 @@ func (r *Reader) Locate(offset int64, o ReadOptions) Extent {
 	if err != nil || s.SizeBytes == 0 {
 		return Extent{}
 	}
-	if o.Isolation == ReadCommitted { // an empty read searches the transaction indexes, but scans no records
-		_, _ = r.readView(v, offset, ReadOptions{UpTo: o.UpTo, Isolation: ReadCommitted, SizeOnly: true})
+	i := v.floor(s.SegmentBase)
+	if v.segments[i].Crowded() {
+		s.SizeBytes = min(s.SizeBytes, max(maxCopyBytes, s.firstBatchBytes))
 	}
 	return Extent{SizeBytes: s.SizeBytes, FirstBatchBytes: s.firstBatchBytes,
-		log: r, view: v, segment: v.floor(s.SegmentBase), pos: s.Pos}
+		log: r, view: v, segment: i, pos: s.Pos, offset: offset, options: o}
 }
 
 // Fresh reports whether the extent was appended so recently that a read does not load it. It must not be empty.
 func (e Extent) Fresh() bool { return e.view.segments[e.segment].Fresh(e.pos) }
 
-// Load calls load for the first SizeBytes of the extent, unless they are cached or the segment is gone. The extent must
-// not be empty.
+// Load prepares a read of the first SizeBytes, which may have been lowered to 0. It calls load unless those bytes are
+// cached or the segment is gone. The extent must come from a successful Locate.
 func (e Extent) Load(load func(f vfs.File, pos, end int64)) {
 	e.log.withFile(e.view, e.segment, func(f vfs.File, end int64) {
-		if size := int64(e.SizeBytes); readpool.Cold(f, e.pos, e.pos+size) {
-			load(f, e.pos, min(e.pos+withOverrun(size), end))
+		if end = min(e.pos+withOverrun(int64(e.SizeBytes)), end); end > e.pos && readpool.Cold(f, e.pos, end) {
+			load(f, e.pos, end)
 		}
 	})
+	// The search for aborted transactions depends on where the read ends. It needs the index pages for that position and,
+	// if the transaction index is unchecked, the batch headers up to the markers.
+	if o := e.options; o.Isolation == ReadCommitted {
+		o.MaxBytes, o.SizeOnly = e.SizeBytes, true
+		_, _ = e.log.readView(e.view, e.offset, o)
+	}
 }
 
 // withFile calls use with the .log file of segment i and its length, unless the file is unavailable.
@@ -90,7 +99,7 @@ func (r *Reader) withFile(v *logView, i int, use func(f vfs.File, end int64)) {
 	}
 	defer s.Release()
 	end, err := v.endOf(i)
-	if err != nil || s.Crowded() || s.Corrupt() {
+	if err != nil || s.Corrupt() {
 		return
 	}
 	if f, err := s.Pin(); err == nil {

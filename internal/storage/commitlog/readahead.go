@@ -64,7 +64,7 @@ func (a readAhead) extend(requested readpool.Position, pos, window int64) readpo
 
 // request starts to load the bytes [from, to) of segment i. It returns false if the pool is busy.
 func (a readAhead) request(i int, from, to int64) bool {
-	if i == a.current && !readpool.Cold(a.file, from, to) {
+	if a.view.segments[i].Crowded() || i == a.current && !readpool.Cold(a.file, from, to) {
 		return true
 	}
 	log, v, disk := a.log, a.view, a.disk
