@@ -143,6 +143,7 @@ func TestScrubReplacesADamagedSnapshot(t *testing.T) {
 			must.Succeed(t, w.mem.Remove(name))
 		}
 		must.Succeed(t, w.open())
+		w.rereadAfter, w.nowMs = month, w.nowMs+month.Milliseconds()
 		_, _, err = w.scrub(1 << 30)
 		if got, _ := vfs.ReadFile(w.mem, name); err != nil || !slices.Equal(got, want) {
 			t.Errorf("removed %t: snapshot %x, want %x: %v", remove, got, want, err)

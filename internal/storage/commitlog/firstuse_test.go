@@ -115,6 +115,7 @@ func TestScrubSeals(t *testing.T) {
 				}}))
 			}
 			must.Succeed(t, after.open())
+			after.rereadAfter, after.nowMs = month, after.nowMs+month.Milliseconds()
 			scrubAll(t, after)
 			m := after.log.o.Metrics
 			if m.Segment.SealsInvalid.Load() != c.invalidate || m.Seals.Load() != c.invalidate {

@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/scrub"
 	"tidemark/internal/storage/seals"
 	"tidemark/record"
 	"tidemark/test/harness/must"
@@ -86,8 +87,15 @@ func TestSkippedSegmentsCostNoIO(t *testing.T) {
 		"max timestamp":  func(w *testLog) { _, _, err := w.log.MaxTimestamp(1000); must.Succeed(t, err) },
 		"ListOffsets v0": func(w *testLog) { must.Value(w.log.LegacyOffsets(t0, 1, -1)) },
 		"retention":      func(w *testLog) { must.Value(w.log.DeleteOldSegments(w.clock())) },
-		"size":           func(w *testLog) { must.Value(w.log.SizeBytes()) },
-		"outline":        func(w *testLog) { must.Value(w.log.Outline()) },
+		"scrub": func(w *testLog) {
+			w.rereadAfter = month
+			scrubAll(t, w)
+			if verified, total := scrub.CountVerified(w.log); verified < total-1 {
+				t.Errorf("%d of %d segments count as verified", verified, total)
+			}
+		},
+		"size":    func(w *testLog) { must.Value(w.log.SizeBytes()) },
+		"outline": func(w *testLog) { must.Value(w.log.Outline()) },
 		"read_committed": func(w *testLog) {
 			s := must.Value(w.log.Read(0, ReadOptions{MaxBytes: 100, UpTo: 4, Isolation: ReadCommitted}))
 			s.Release()
@@ -107,9 +115,13 @@ func TestSkippedSegmentsCostNoIO(t *testing.T) {
 }
 
 func TestSegmentsWithoutMetadataCostOneReadUntilTheScrub(t *testing.T) {
+	shifts := map[int64]int64{}
+	for i := range int64(26) { // the last batch of a segment is in turn the newest, tied and late
+		shifts[4*i+3] = -100 * (i % 3)
+	}
 	for _, writer := range []string{"Kafka", "a release"} {
 		reads := func(segments int64) (byRun [2]int) {
-			w := skipLog(t, segments, nil)
+			w := skipLog(t, segments, shifts)
 			closedBy[writer](w, t)
 			for run := range byRun {
 				calls := w.startCounting(t)
@@ -120,8 +132,8 @@ func TestSegmentsWithoutMetadataCostOneReadUntilTheScrub(t *testing.T) {
 			}
 			return byRun
 		}
-		if few, many := reads(5), reads(25); many != [2]int{few[0] + 20, few[1]} {
-			t.Errorf("%s: %v reads with 5 segments, and %v with 25", writer, few, many)
+		if few, many := reads(5), reads(26); many != [2]int{few[0] + 21, few[1]} {
+			t.Errorf("%s: %v reads with 5 segments, and %v with 26", writer, few, many)
 		}
 	}
 }
@@ -190,6 +202,8 @@ func TestFirstLookupWithABadTimeIndex(t *testing.T) {
 		"truncated": func(b []byte) []byte { return b[:len(b)-entry] },
 		"torn":      func(b []byte) []byte { return b[:len(b)-5] },
 		"zeros":     func(b []byte) []byte { clear(b[len(b)-entry:]); return b },
+		"untrimmed": func(b []byte) []byte { return append(b[:len(b)-entry], make([]byte, 5*entry)...) },
+		"no offset": func(b []byte) []byte { clear(b[len(b)-4:]); return b },
 		"lower":     func(b []byte) []byte { b[len(b)-5] &= b[len(b)-5] - 1; return b },
 		"too low":   func(b []byte) []byte { b[len(b)-9]--; return b },
 		"too high":  func(b []byte) []byte { b[len(b)-9]++; return b },
@@ -205,6 +219,9 @@ func TestFirstLookupWithABadTimeIndex(t *testing.T) {
 						after.clean, after.buildIndexes, after.acked = true, w.buildIndexes, w.acked
 						must.Succeed(t, vfs.WriteFileAtomic(after.mem, file, fault(must.Value(vfs.ReadFile(w.mem, file)))))
 						must.Succeed(t, after.open())
+						if writer == "Kafka" && name == "truncated" && shift > 1 {
+							scrubAll(t, after) // no crash leaves this file, and only the log shows that the last batch is not late
+						}
 						after.expectLookup(t, r.ts)
 						if got, _, err := after.log.MaxTimestamp(100); got.Timestamp != max(w.acked[11].ts, w.acked[24].ts) {
 							t.Errorf("max timestamp %+v, %v", got, err)
@@ -213,5 +230,20 @@ func TestFirstLookupWithABadTimeIndex(t *testing.T) {
 				})
 			}
 		}
+	}
+}
+
+func TestScrubReplacesMissingFilesOfSealedSegments(t *testing.T) {
+	w := lateLog(t, 2)
+	for _, name := range []string{layout.SummaryName(0), layout.FileName(0, layout.OffsetIndex),
+		layout.FileName(0, layout.TimeIndex), layout.FileName(0, layout.TxnIndex)} {
+		must.Succeed(t, w.close(), w.mem.Remove(w.log.path(name)), w.open())
+		scrubAll(t, w)
+		must.Value(w.mem.Stat(w.log.path(name)))
+	}
+	must.Succeed(t, w.close())
+	calls := w.startCounting(t)
+	if scrubAll(t, w); calls[faultfs.Open] > 1 {
+		t.Errorf("got the calls %v, want only those for the seals", calls)
 	}
 }

@@ -74,8 +74,8 @@ func (r *scrubRound) step() {
 }
 
 // CountVerified counts the segments of the online directories. A segment is verified if each of its batches has a
-// verified checksum or is known to be corrupt. A segment that has not been used yet counts as unverified, even if it
-// has a verification record.
+// verified checksum or is known to be corrupt. After a restart, a verification record counts once a request or the
+// scrub has loaded it.
 func (m *Manager) CountVerified() (verified, unverified int64) {
 	for _, d := range m.allDirs() {
 		for _, log := range m.onlineLogs(d) {

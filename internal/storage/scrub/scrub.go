@@ -1,5 +1,7 @@
 // Package scrub verifies the segments of a log in the background: their checksums, their indexes and the producer
 // snapshots between them. It commits its results to the log's seal store.
+//
+// The scrub opens only the segments that are due, and releases the pages that it has brought into the page cache.
 package scrub
 
 import (
@@ -37,6 +39,7 @@ type Options struct {
 // references no segment between steps, so it needs no closing.
 type Scrubber struct {
 	check      *segment.Recheck   // in progress; may be nil
+	cold       segment.ColdPages  // of the segment in progress
 	unreadable []*segment.Segment // skipped after an I/O error
 	postponed  []*segment.Segment // skipped until the next pass, because space or descriptors were short
 }
@@ -57,7 +60,7 @@ func (c *Scrubber) Step(log Log, budget int64, o Options) (read int64, done bool
 	}
 	c.unreadable = slices.DeleteFunc(c.unreadable, func(s *segment.Segment) bool { return view.Index(s) < 0 })
 	for _, s := range view.Inactive() {
-		if s.HasHoles() || s.SealConfirmed() && s.Summarized() && !o.rereadDue(log, s) ||
+		if s.HasHoles() || s.Scrubbed() && !o.rereadDue(log, s) ||
 			slices.Contains(c.unreadable, s) || slices.Contains(c.postponed, s) {
 			continue
 		}
@@ -66,7 +69,15 @@ func (c *Scrubber) Step(log Log, budget int64, o Options) (read int64, done bool
 			if s == held.Active() {
 				return logview.ErrChanged
 			}
+			if c.cold.Segment() != s {
+				c.cold = s.ColdPages()
+			}
 			n, finished, err := c.verify(log, s, max(budget-read, 1), o)
+			if finished || err != nil {
+				c.cold.Release()
+			} else {
+				c.cold.ReleaseBefore(c.check.Pos())
+			}
 			read += n + openCostBytes
 			if whole = finished && err == nil; whole {
 				checkProducerSnapshot(log, held, i+1)
@@ -80,7 +91,7 @@ func (c *Scrubber) Step(log Log, budget int64, o Options) (read int64, done bool
 			return read, false, nil
 		}
 	}
-	c.check, c.postponed = nil, nil
+	*c = Scrubber{unreadable: c.unreadable}
 	return read, true, nil
 }
 
@@ -153,14 +164,14 @@ func checkProducerSnapshot(log Log, view *logview.Snapshot, i int) {
 }
 
 // CountVerified returns the number of verified segments and of all segments of an open log. A segment with a stored
-// seal counts only once that seal has been loaded.
+// seal counts only once a request or the scrub has loaded its metadata.
 func CountVerified(log logview.Source) (verified, total int) {
 	view, err := log.Snapshot(logview.None)
 	if err != nil {
 		return 0, 0
 	}
 	for _, s := range view.Segments {
-		if s.Verified() {
+		if s.CachedInfo().Verified {
 			verified++
 		}
 	}

@@ -1,6 +1,7 @@
 package segment
 
-import "io/fs"
+// In a broker, a request avoids reading a whole large log to check its indexes or to build its summary. It confirms
+// only the entries that it uses, and calls BuildLater if that was slow. A background job then calls BuildIndexes.
 
 // inlineCheckBytes is the size of the largest log whose headers a request reads to check the indexes, if the check
 // could also run in the background.
@@ -22,11 +23,6 @@ func (s *Segment) BuildLater() {
 	}
 }
 
-// LacksIndexes reports whether the first use may have to rebuild the indexes. It does no I/O.
-func (s *Segment) LacksIndexes() bool {
-	return !s.trusts(endsChecked) && (s.current.load().mustRebuild || !s.has(HasIndex) || !s.has(HasTime))
-}
-
 // BuildIndexes checks the indexes against the log and rebuilds wrong ones. It also builds the timestamp summary, if a
 // lookup has needed one. end is the position up to which it may read.
 func (s *Segment) BuildIndexes(end int64) error {
@@ -39,26 +35,4 @@ func (s *Segment) BuildIndexes(end int64) error {
 		s.env.Metrics.SummariesBuilt.Add(1)
 	}
 	return err
-}
-
-// ensureOffsetIndex prepares for a lookup in the offset index, whose result the caller confirms. If possible it skips
-// the check of the time index, which reads most of the log if timestamps stall.
-func (s *Segment) ensureOffsetIndex() error {
-	if !s.trusts(endsChecked) && s.defersChecks() {
-		if _, err := s.useIndexes(hasOffsetEntries); err == nil {
-			return nil
-		}
-	}
-	return s.ensureUsable()
-}
-
-// hasOffsetEntries fails if every lookup would scan the log from its start.
-func hasOffsetEntries(f *fileSet) error {
-	if !f.has(HasIndex) {
-		return fs.ErrNotExist
-	}
-	if last, _, err := f.offsets.Last(); err != nil || last.Pos > 0 {
-		return err
-	}
-	return mismatchError(reasonEmpty)
 }

@@ -50,7 +50,8 @@
 // unreadable bytes stay in the file, are reported once, and are skipped by every scan (corruption.go, unreadable.go).
 //
 // The scrub checks the batches and indexes of an inactive segment in one pass (scrub.go). Its result is stored as a
-// [Seal] (verification record), so that the next run need not repeat it (seal_match.go).
+// [Seal] (verification record), so that the next run need not repeat it (seal_match.go). Like other jobs that read a
+// whole log, it releases the pages that were not cached before (coldpages.go).
 //
 // A request that skips a segment needs no check. It uses the stored [Metadata], or else an estimate from the time index
 // (largest_estimate.go).

@@ -38,7 +38,7 @@ func (s *Segment) fingerprint(lastPos int64) (summary.Fingerprint, error) {
 		return summary.Fingerprint{}, err
 	}
 	fp := summary.Fingerprint{BaseOffset: s.base, SizeBytes: size, ModifiedNs: modified.UnixNano(), LastPos: lastPos}
-	if s.Sealed() { // the seal of an unchanged log saves two reads
+	if f := s.current.load(); f.sealed() || f.seal == sealExpected { // the seal of an unchanged log saves two reads
 		m, _, valid := s.storedMetadata()
 		seal, found := s.storedSeal()
 		if valid && found && m.Sealed && m.ModifiedNs == fp.ModifiedNs && seal.LastPos == lastPos {

@@ -29,10 +29,13 @@ func (s *Segment) compare() (problem, txnProblem string, err error) {
 	if err != nil {
 		return "", "", err
 	}
+	cold := s.coldPagesOfCheck()
+	defer cold.Release()
 	draft := s.draftSummary(size)
 	sc := s.scan(0, size, scanOptions{gaps: true, whole: true})
 	defer sc.close()
 	for sc.next() {
+		cold.ReleaseBefore(sc.Pos())
 		if draft != nil {
 			draft.Add(summary.BatchOf(sc.Header(), sc.Pos()))
 		}

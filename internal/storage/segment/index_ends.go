@@ -7,13 +7,6 @@ import (
 	"tidemark/internal/storage/index"
 )
 
-const (
-	// wholeIndexBytes is the size of the largest index file that checkEnds reads completely.
-	wholeIndexBytes = 64 << 10
-	// tailEntries is the number of entries that checkEnds reads at the end of a larger file.
-	tailEntries = 16
-)
-
 // checkEnds is the quick check for the trust level endsChecked. It looks for the usual results of a crash: an index
 // that is missing, ends in zeros, or does not end where the log does. It returns the problem, or "" if there is none.
 func (s *Segment) checkEnds() (string, error) {
@@ -76,6 +69,7 @@ func (s *Segment) checkLastBatches(lastOffsetEntry index.OffsetEntry, size int64
 	if err != nil {
 		return "", err
 	}
+	// Begin at the last time index entry. Without one, read the whole log, unless the summary shows it has no timestamps.
 	from := last.Offset
 	if from >= lastOffsetEntry.Offset || !ok && lastOffsetEntry.Pos > smallLogBytes && s.hasNothingAfter(last.Timestamp) {
 		from = lastEntry
@@ -86,21 +80,21 @@ func (s *Segment) checkLastBatches(lastOffsetEntry index.OffsetEntry, size int64
 	}
 	defer sc.close()
 	largest := last
-	for met := !ok; sc.next(); {
+	for reached := !ok; sc.next(); { // reached: the scan has seen the batch of the entry
 		h := sc.Header()
 		largest = larger(largest, h.MaxTimestamp, h.LastOffset)
 		switch {
-		case !met && h.LastOffset < last.Offset:
+		case !reached && h.LastOffset < last.Offset:
 			if h.MaxTimestamp > last.Timestamp { // only the checksum shows whether the header or the entry is wrong
 				return wrongTimeEntry(last), nil
 			}
-		case !met:
-			met = true
+		case !reached:
+			reached = true
 			if h.MaxTimestamp != last.Timestamp {
 				return wrongTimeEntry(last), nil
 			}
 			if lastOffsetEntry.Pos-sc.End() > smallLogBytes && s.hasNothingAfter(last.Timestamp) {
-				sc.Resume(lastOffsetEntry.Pos, size)
+				sc.Resume(lastOffsetEntry.Pos, size) // the summary has ruled out a newer batch in between
 			}
 		case h.MaxTimestamp > last.Timestamp && s.CanHold(h.LastOffset):
 			return fmt.Sprintf("timestamp %d is newer than the last time index entry (%d, %d)",
@@ -130,75 +124,4 @@ func (s *Segment) hasNothingAfter(ts int64) bool {
 	}
 	_, largest := sum.Bounds()
 	return largest <= ts
-}
-
-func (s *Segment) checkOffsetOrder() error {
-	f := s.files()
-	size, err := s.Size()
-	if err != nil {
-		return err
-	}
-	n, err := f.offsets.Len()
-	if err != nil {
-		return err
-	}
-	if n*index.OffsetEntrySize <= wholeIndexBytes {
-		return ignoreOversized(f.offsets.Check(index.CheckOptions{LogSizeBytes: size}))
-	}
-	return checkTailOrder(n, tailEntries, f.offsets.Name(), f.offsets.Entry, func(a, b index.OffsetEntry) bool {
-		return b.Offset > a.Offset && b.Pos > a.Pos && b.Pos < size
-	})
-}
-
-func (s *Segment) checkTimeOrder() error {
-	f := s.files()
-	n, err := f.times.Len()
-	if err != nil {
-		return err
-	}
-	if n*index.TimeEntrySize <= wholeIndexBytes {
-		return ignoreOversized(f.times.Check(index.CheckOptions{}))
-	}
-	return checkTimeTail(f.times, tailEntries)
-}
-
-func checkTimeTail(times *index.TimeIndex, count int) error {
-	n, err := times.Len()
-	if err != nil {
-		return err
-	}
-	return checkTailOrder(n, count, times.Name(), times.Entry, func(a, b index.TimeEntry) bool {
-		return b.Timestamp > a.Timestamp && b.Offset >= a.Offset
-	})
-}
-
-// checkTailOrder checks that the last count of the n entries of an index increase.
-func checkTailOrder[E any](n, count int, name string, entry func(int) (E, error), rises func(a, b E) bool) error {
-	first := max(n-count, 0)
-	prev, err := entry(first)
-	if err != nil {
-		return err
-	}
-	for i := first + 1; i < n; i++ {
-		e, err := entry(i)
-		if err != nil {
-			return err
-		}
-		if !rises(prev, e) {
-			return &index.CorruptError{
-				Name: name, Entry: int64(i), Kind: index.NotIncreasing, Reason: fmt.Sprintf("%v after %v", e, prev),
-			}
-		}
-		prev = e
-	}
-	return nil
-}
-
-// ignoreOversized accepts an index that is larger than segment.index.bytes, because that config may have been larger
-// when the index was written.
-func ignoreOversized(err error) error {
-	if corrupt, ok := errors.AsType[*index.CorruptError](err); ok && corrupt.Kind == index.Oversized {
-		return nil
-	}
-	return err
 }

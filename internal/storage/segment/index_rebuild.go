@@ -126,9 +126,12 @@ func (s *Segment) rebuildWith(b *indexBuilder) (txnProblem string, err error) {
 // A bad tail may be the result of a crash, and is left to recovery. But an unreadable one is recorded, so that
 // [Segment.RetryUnreadable] completes the indexes if the failure was temporary.
 func (s *Segment) scanForRebuild(end logEnd, fn func(*scanner) error) error {
+	cold := s.coldPagesOfCheck()
+	defer cold.Release()
 	sc := s.scan(0, end.pos, scanOptions{checksums: true, gaps: true, noIndex: true, mayBeTorn: true})
 	defer sc.close()
 	for sc.next() {
+		cold.ReleaseBefore(sc.Pos())
 		if sc.Header().LastOffset >= end.next { // its entry would put those of later appends out of order
 			sc.rejectBeyond(end.next)
 		} else if err := fn(&sc); err != nil {

@@ -94,6 +94,7 @@ func (s *Segment) LacksKeyIndex() (bool, error) {
 
 // HasKeyIndex reports whether the segment has a key index that matches its log. With verify, it reads the whole index.
 func (s *Segment) HasKeyIndex(verify bool) bool {
+	s.LoadMetadata() // so that the fingerprint need not open the log
 	k, err := s.backend.loadKeyIndex(new(int64))
 	if err != nil {
 		return false

@@ -17,6 +17,11 @@ type Metadata struct {
 	Sealed     bool // the stored seal describes the same .log file
 }
 
+// sealCovers reports whether the segment was sealed, and has lost no index file since.
+func (m Metadata) sealCovers(f *fileSet) bool {
+	return m.Sealed && f.has(HasIndex) && f.has(HasTime) && (m.NoAborts || f.has(HasTxn))
+}
+
 // Metadata returns the metadata for the caller to store. It returns false if the segment is active, unchecked or
 // corrupt. Requests must not skip a corrupt segment before they have loaded the ranges in its seal.
 func (s *Segment) Metadata() (m Metadata, ok bool, err error) {
@@ -98,6 +103,9 @@ func (s *Segment) LoadMetadata() {
 		}
 		if f.largest = &m.Largest; m.NoAborts && !f.has(HasTxn) {
 			f.txnLevel = compared
+		}
+		if m.sealCovers(f) {
+			f.seal = sealExpected
 		}
 	})
 }

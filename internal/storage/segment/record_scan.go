@@ -16,16 +16,18 @@ type RecordScan struct {
 	records record.Iterator
 	before  summary.Fingerprint
 	lastPos int64
+	cold    ColdPages
 }
 
 // ScanRecords starts a scan. The caller references the segment until it has called [RecordScan.Close].
 func (s *Segment) ScanRecords() (*RecordScan, error) {
+	cold := s.coldLogPages()
 	before, err := s.fingerprint(0)
 	if err != nil {
 		return nil, err
 	}
 	o := scanOptions{checksums: true, gaps: true, mayBeTorn: true, whole: true}
-	return &RecordScan{s: s, before: before, batches: s.scan(0, before.SizeBytes, o)}, nil
+	return &RecordScan{s: s, before: before, cold: cold, batches: s.scan(0, before.SizeBytes, o)}, nil
 }
 
 // Next moves to the next good batch. It returns false at the end and after an error; see [RecordScan.Err].
@@ -34,6 +36,7 @@ func (r *RecordScan) Next() (batch Stretch, ok bool) {
 		return batch, false
 	}
 	h := r.batches.Header()
+	r.cold.ReleaseBefore(r.batches.Pos())
 	r.lastPos = r.batches.Pos()
 	return Stretch{Segment: r.s.base, Pos: r.lastPos, End: r.batches.End(), From: h.BaseOffset, To: h.NextOffset()}, true
 }
@@ -73,8 +76,9 @@ func (r *RecordScan) Fingerprint() (summary.Fingerprint, error) {
 	return r.s.fingerprintAfterScan(r.before, r.lastPos)
 }
 
-// Close releases the buffers.
+// Close releases the buffers, and the pages that the scan has brought into the page cache.
 func (r *RecordScan) Close() {
 	r.records.Close()
 	r.batches.close()
+	r.cold.Release()
 }

@@ -9,8 +9,22 @@ import (
 	"tidemark/internal/storage/summary"
 )
 
-// NeedsCheck reports whether an inactive segment needs a [Recheck] to get a seal (verification record) or a timestamp
-// summary.
+// Scrubbed reports whether an inactive segment has a seal (verification record) and a timestamp summary. It opens none
+// of the segment's files, so an index that has changed since an earlier run is found only at its first use, or by the
+// next [Recheck]. If the result is false, [Segment.NeedsCheck] decides.
+func (s *Segment) Scrubbed() bool {
+	s.LoadMetadata()
+	switch s.current.load().seal {
+	case sealStored:
+		return s.summary.sufficient()
+	case sealExpected, sealAdopted:
+		m, _, valid := s.storedMetadata()
+		return valid && m.Sealed && (m.SizeBytes <= smallLogBytes || s.summary.state.Load().file == fileComplete)
+	}
+	return false
+}
+
+// NeedsCheck reports whether an inactive segment needs a [Recheck] to get a seal or a timestamp summary.
 func (s *Segment) NeedsCheck() (bool, error) {
 	if err := s.ensureEnds(); err != nil { // adopts a stored seal
 		return false, err
@@ -53,6 +67,9 @@ func (r *Recheck) Reader(size int64) *StableReader {
 
 // Segment returns the segment that is being checked.
 func (r *Recheck) Segment() *Segment { return r.s }
+
+// Pos returns the position in the log at which the next step begins.
+func (r *Recheck) Pos() int64 { return r.pos }
 
 // AppliesTo reports whether the check is that of s, and s has not been truncated since it began. A caller that has
 // released its reference in between must ask before it continues the check or uses its results.

@@ -34,7 +34,8 @@ type Seal struct {
 type sealState uint8
 
 const (
-	sealUnknown sealState = iota // the files have not been compared with it
+	sealUnknown  sealState = iota // the files have not been compared with it
+	sealExpected                  // the same, but the [Metadata] shows that the log has not changed since it was sealed
 	sealAbsent
 	sealAdopted // the first use has accepted it, possibly without comparing the whole fingerprint
 	sealStored  // this process has written it, or the scrub has compared the whole fingerprint
@@ -131,9 +132,6 @@ func (s *Segment) computeSeal() (Seal, bool, error) {
 
 // Sealed reports whether the segment is known to have a matching seal.
 func (s *Segment) Sealed() bool { return s.current.load().sealed() }
-
-// SealConfirmed is like Sealed, but for a seal from an earlier run it is false until [Segment.NeedsCheck].
-func (s *Segment) SealConfirmed() bool { return s.current.load().seal == sealStored }
 
 // SetSealed records that the caller has stored the seal.
 func (s *Segment) SetSealed() { s.current.update(func(f *fileSet) { f.seal = sealStored }) }

@@ -16,7 +16,7 @@ func (s *Segment) storedSeal() (Seal, bool) {
 
 // trySeal adopts the results in the stored seal, if there is one and it matches the files. The caller holds checkMu.
 func (s *Segment) trySeal() error {
-	if s.current.load().seal != sealUnknown || s.isActive() {
+	if s.current.load().seal > sealExpected || s.isActive() {
 		return nil
 	}
 	s.current.update(func(f *fileSet) { f.seal = sealAbsent })
@@ -51,7 +51,7 @@ func (s *Segment) trySeal() error {
 // large offset or time index it compares only the length and the closing entry, because lookups confirm the entries
 // that they use. If the result is false, matchSeal decides.
 func (s *Segment) matchesQuickly(seal Seal) bool {
-	if m, _, valid := s.storedMetadata(); !valid || !m.Sealed || !s.has(HasIndex) || !s.has(HasTime) {
+	if m, _, valid := s.storedMetadata(); !valid || !m.sealCovers(s.current.load()) {
 		return false
 	}
 	f, small, want := s.files(), HasIndex|HasTime|HasTxn, seal.Indexes

@@ -3,6 +3,7 @@ package segment
 import (
 	"cmp"
 	"errors"
+	"io/fs"
 	"math"
 
 	"tidemark/internal/storage/index"
@@ -101,4 +102,26 @@ func (s *Segment) confirmInexact(e index.OffsetEntry) error {
 		}
 	}
 	return cmp.Or[error](sc.ioErr(), mismatchError(wrongOffsetEntry(e)))
+}
+
+// ensureOffsetIndex prepares for a lookup in the offset index, whose result the caller confirms. If possible it skips
+// the check of the time index, which reads most of the log if timestamps stall.
+func (s *Segment) ensureOffsetIndex() error {
+	if !s.trusts(endsChecked) && s.defersChecks() {
+		if _, err := s.useIndexes(hasOffsetEntries); err == nil {
+			return nil
+		}
+	}
+	return s.ensureUsable()
+}
+
+// hasOffsetEntries fails if every lookup would scan the log from its start.
+func hasOffsetEntries(f *fileSet) error {
+	if !f.has(HasIndex) {
+		return fs.ErrNotExist
+	}
+	if last, _, err := f.offsets.Last(); err != nil || last.Pos > 0 {
+		return err
+	}
+	return mismatchError(reasonEmpty)
 }

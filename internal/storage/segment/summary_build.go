@@ -56,9 +56,15 @@ func (s *Segment) summarize(sum *summary.Summary, pos, end int64, exact bool) er
 	if pos >= end {
 		return nil
 	}
+	var cold ColdPages
+	if pos == 0 && end > inlineCheckBytes { // other calls add only the last few batches
+		cold = s.coldPagesOfCheck()
+		defer cold.Release()
+	}
 	sc := s.scan(pos, end, scanOptions{gaps: true, mayBeTorn: true, whole: true})
 	defer sc.close()
 	for sc.next() {
+		cold.ReleaseBefore(sc.Pos())
 		if !exact {
 			sum.Add(summary.BatchOf(sc.Header(), sc.Pos()))
 		} else if err := s.addExactly(sum, &sc); err != nil {
@@ -126,13 +132,10 @@ func (s *Segment) buildSummary(end int64) (*summary.Summary, error) {
 	return sum, s.adoptSummary(sum, end)
 }
 
-// Summarized reports whether the segment is known not to need a new summary. It does no I/O.
-func (s *Segment) Summarized() bool { return s.summary.sufficient() }
-
 // needsSummary reports whether the scrub should give an inactive segment a new summary, which [Segment.Recheck] does.
 // It should if the segment has none, or if its summary lacks smallest timestamps and the log has to be read anyway.
 func (s *Segment) needsSummary() (bool, error) {
-	if s.Summarized() {
+	if s.summary.sufficient() {
 		return false, nil
 	}
 	size, err := s.Size()

@@ -34,7 +34,7 @@ type summaryState struct {
 	sum        *summary.Summary // covers every indexed batch; nil if there is none, or if it is only in the file
 	file       summaryFileState
 	handle     *filecache.File // nil until the first use
-	sufficient bool            // see [Segment.Summarized]
+	sufficient bool            // the segment is known not to need a new summary
 	builtBytes int64           // log bytes from which new summaries were built
 }
 

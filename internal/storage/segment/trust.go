@@ -41,6 +41,11 @@ func (s *Segment) resetTrust() {
 // that rolled just before a crash, because its closing time index entry may not have reached the disk.
 func (s *Segment) RequireRebuild() { s.current.update(func(f *fileSet) { f.mustRebuild = true }) }
 
+// LacksIndexes reports whether the first use may have to rebuild the indexes. It does no I/O.
+func (s *Segment) LacksIndexes() bool {
+	return !s.trusts(endsChecked) && (s.current.load().mustRebuild || !s.has(HasIndex) || !s.has(HasTime))
+}
+
 // ensureEnds raises the level to at least endsChecked. Like the other checks, it rebuilds missing or wrong indexes.
 func (s *Segment) ensureEnds() error {
 	if s.trusts(endsChecked) {

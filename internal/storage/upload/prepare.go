@@ -63,6 +63,7 @@ func (p *Preparer) Next(ctx context.Context, log Log, keys *keyindexer.Indexer, 
 			if held.Generation != view.Generation {
 				return logview.ErrChanged
 			}
+			u.hold(s)
 			if err := p.prepare(ctx, u, held, i); err != nil {
 				return err
 			}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"slices"
 
 	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/keyindexer"
@@ -34,6 +35,14 @@ type Segment struct {
 	cleanups   []func()
 }
 
+// hold references s until Release. Its pages stay cached until then, so that the verification, the key index and the
+// copy share one read from the disk.
+func (u *Segment) hold(s *segment.Segment) {
+	s.Acquire() // succeeds, because the caller has a reference
+	cold := s.ColdPages()
+	u.cleanups = append(u.cleanups, s.Release, cold.Release)
+}
+
 // open keeps the .log file open, because the partition directory may be renamed or removed during the copy.
 func (u *Segment) open(s *segment.Segment, verified *segment.StableReader) error {
 	size, err := s.Size()
@@ -50,8 +59,7 @@ func (u *Segment) open(s *segment.Segment, verified *segment.StableReader) error
 	if _, err := s.Pin(); err != nil {
 		return err
 	}
-	s.Acquire() // succeeds, because the caller has a reference
-	u.cleanups = append(u.cleanups, verified.Release, s.Unpin, s.Release)
+	u.cleanups = append(u.cleanups, verified.Release, s.Unpin)
 	u.Log, u.Corruption = io.NewSectionReader(verified, 0, size), s.Corruption()
 	u.OffsetIndex, u.TimeIndex = section(indexes.Offsets), section(indexes.Times)
 	if len(indexes.Txns) > 0 {
@@ -86,7 +94,7 @@ func (u *Segment) warnOfCorruption() {
 
 // Release releases the files. It may be called more than once.
 func (u *Segment) Release() {
-	for _, cleanup := range u.cleanups {
+	for _, cleanup := range slices.Backward(u.cleanups) {
 		cleanup()
 	}
 	u.cleanups = nil

@@ -16,7 +16,7 @@ const (
 	// blockOverhead estimates the memory per block for bookkeeping and unused buffer capacity.
 	blockOverhead = 512
 	// maxRequests limits the goroutines and connections that an unresponsive store can tie up.
-	maxRequests = 64
+	maxRequests = 128
 )
 
 var errClosed = errors.New("remote storage is closed")
