@@ -24,8 +24,10 @@ type remoteReaders struct {
 	ctx      context.Context // ends when the broker stops
 	stop     context.CancelFunc
 
-	mu          locks.Mutex     // never held together with another lock
-	queue       []chan struct{} // one channel per waiting read, closed when the read may start
+	// Lookups have their own slots, because a reset by time needs many small requests and must not delay consumers.
+	reads, lookups remoteSlots
+
+	mu          locks.Mutex // never held together with another lock
 	rate        quota.Rate
 	warned      []*Partition
 	warnedSince time.Time
@@ -39,82 +41,28 @@ const (
 
 func newRemoteReaders(m *Manager) *remoteReaders {
 	r := &remoteReaders{settings: m.TierSettings, counts: &m.Remote, logger: m.opts.Logger, clock: m.opts.Clock}
+	r.reads = remoteSlots{counts: r.counts, limits: func() (int, int) { return r.settings().readLimits() }}
+	r.lookups = remoteSlots{counts: r.counts, limits: func() (int, int) { return r.settings().LookupLimits() }}
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	return r
 }
 
-// run waits for a free reader slot and then calls fn.
+// run waits for a free slot and then calls fn.
 //
 // Errors: ErrReadersBusy, ErrRemoteTimeout, and those of fn.
-func (r *remoteReaders) run(ctx context.Context, fn func(context.Context) error) error {
+func (r *remoteReaders) run(ctx context.Context, slots *remoteSlots, fn func(context.Context) error) error {
 	ctx, cancel := await.WithLifetime(ctx, r.ctx)
 	defer cancel()
-	err := r.enter(ctx)
+	err := slots.enter(ctx)
 	if err == nil {
 		err = fn(ctx)
-		r.leave()
+		slots.leave()
 	}
 	if err != nil && ctx.Err() != nil {
 		r.counts.TimedOut.Add(1)
 		return ErrRemoteTimeout
 	}
 	return err
-}
-
-func (r *remoteReaders) enter(ctx context.Context) error {
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	turn, s := make(chan struct{}), r.settings()
-	r.mu.Lock()
-	r.queue = append(r.queue, turn)
-	r.admit(s.Readers)
-	full := len(r.queue) > s.PendingReads && r.withdraw(turn)
-	r.mu.Unlock()
-	if full {
-		r.counts.Rejected.Add(1)
-		return ErrReadersBusy
-	}
-	select {
-	case <-turn:
-		return nil
-	case <-ctx.Done():
-	}
-	r.mu.Lock()
-	waited := r.withdraw(turn)
-	r.mu.Unlock()
-	if !waited {
-		r.leave()
-	}
-	return ctx.Err()
-}
-
-func (r *remoteReaders) leave() {
-	limit := r.settings().Readers
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.counts.Running.Add(-1)
-	r.admit(limit)
-}
-
-// admit starts queued reads up to the limit. The caller holds mu.
-func (r *remoteReaders) admit(limit int) {
-	for len(r.queue) > 0 && r.counts.Running.Load() < int64(max(limit, 1)) {
-		close(r.queue[0])
-		r.queue = r.queue[1:]
-		r.counts.Running.Add(1)
-	}
-	r.counts.Pending.Store(int64(len(r.queue)))
-}
-
-// withdraw removes a read from the queue and reports whether it was still there. The caller holds mu.
-func (r *remoteReaders) withdraw(turn chan struct{}) bool {
-	i := slices.Index(r.queue, turn)
-	if i >= 0 {
-		r.queue = slices.Delete(r.queue, i, i+1)
-		r.counts.Pending.Store(int64(len(r.queue)))
-	}
-	return i >= 0
 }
 
 // countRead adds the bytes of a read to the metrics and the quota.

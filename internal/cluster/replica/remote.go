@@ -63,7 +63,7 @@ func (p *Partition) ReadToEndRemote(ctx context.Context, offset int64, maxBytes 
 func (p *Partition) readRemote(ctx context.Context, offset int64, o commitlog.ReadOptions, b boundsFunc, onStart func(),
 ) (RemoteRecords, error) {
 	var out RemoteRecords
-	err := p.runRemote(ctx, func() (log *commitlog.Log, err error) {
+	err := p.runRemote(ctx, &p.readers.reads, func() (log *commitlog.Log, err error) {
 		log, o.UpTo, err = b()
 		return log, err
 	}, func(_ *commitlog.Log, tiers commitlog.TieredLog) error {
@@ -93,7 +93,7 @@ func (p *Partition) ListOffsetRemote(ctx context.Context, q OffsetQuery) (commit
 	p.readers.counts.Lookups.Add(1)
 	var found commitlog.TimestampOffset
 	var b offsetBounds
-	err := p.runRemote(ctx, func() (*commitlog.Log, error) { return p.logToLookUp(q, &b) },
+	err := p.runRemote(ctx, &p.readers.lookups, func() (*commitlog.Log, error) { return p.logToLookUp(q, &b) },
 		func(log *commitlog.Log, tiers commitlog.TieredLog) (err error) {
 			found, err = q.lookUp(log, tiers, b)
 			return err
@@ -104,9 +104,9 @@ func (p *Partition) ListOffsetRemote(ctx context.Context, q OffsetQuery) (commit
 	return found, nil
 }
 
-// runRemote is like readUnlocked, but runs in one of the broker's reader slots and also provides the remote segments.
+// runRemote is like readUnlocked, but runs in one of the given slots and also provides the remote segments.
 // After an election it returns ErrNotLeader instead of keeping the slot for another attempt.
-func (p *Partition) runRemote(ctx context.Context, prepare func() (*commitlog.Log, error),
+func (p *Partition) runRemote(ctx context.Context, slots *remoteSlots, prepare func() (*commitlog.Log, error),
 	read func(*commitlog.Log, commitlog.TieredLog) error) error {
 	epoch := int32(NoEpoch)
 	inSameEpoch := func() (*commitlog.Log, error) {
@@ -117,7 +117,7 @@ func (p *Partition) runRemote(ctx context.Context, prepare func() (*commitlog.Lo
 		epoch = p.state.LeaderEpoch
 		return log, err
 	}
-	err := p.readers.run(ctx, func(ctx context.Context) error {
+	err := p.readers.run(ctx, slots, func(ctx context.Context) error {
 		return p.readUnlocked(inSameEpoch, func(log *commitlog.Log) error {
 			for {
 				start := log.StartOffset()

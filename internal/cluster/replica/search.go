@@ -51,7 +51,7 @@ func (p *Partition) FindRangesRemote(ctx context.Context, q RangeQuery) (found R
 		}
 	}
 	var hw int64
-	err = p.runRemote(ctx, func() (*commitlog.Log, error) {
+	err = p.runRemote(ctx, &p.readers.reads, func() (*commitlog.Log, error) {
 		hw = p.hw.Load()
 		return p.logToSearch(q)
 	}, func(log *commitlog.Log, tiers commitlog.TieredLog) (err error) {

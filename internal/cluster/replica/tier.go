@@ -30,6 +30,7 @@ type TierState struct {
 // TierSettings are the broker's configs for reading from remote storage.
 type TierSettings struct {
 	Readers             int           // remote.log.reader.threads
+	Lookups             int           // concurrent lookups, if that is more than Readers
 	PendingReads        int           // remote.log.reader.max.pending.tasks
 	FetchWait           time.Duration // remote.fetch.max.wait.ms
 	LookupTimeout       time.Duration // remote.list.offsets.request.timeout.ms

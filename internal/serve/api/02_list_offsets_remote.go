@@ -12,8 +12,8 @@ import (
 	"tidemark/internal/storage/tier/bucket"
 )
 
-// lookUpRemote completes a response and sends it. It runs a few lookups at a time, so that a request for many
-// partitions does not fill the broker's remote read queue.
+// lookUpRemote completes a response and sends it. It starts only as many lookups as can run, so that a request for many
+// partitions does not fill the broker's queue.
 func (a *API) lookUpRemote(c *call, request *kmsg.ListOffsetsRequest, response kmsg.Response, all []*offsetLookup) {
 	settings := a.Replicas.TierSettings()
 	timeout := settings.LookupTimeout
@@ -23,7 +23,8 @@ func (a *API) lookUpRemote(c *call, request *kmsg.ListOffsetsRequest, response k
 	ctx, cancel := context.WithTimeout(c.ctx, timeout)
 	defer cancel()
 	var group errgroup.Group
-	group.SetLimit(max(settings.Readers, 1))
+	running, _ := settings.LookupLimits()
+	group.SetLimit(running)
 	for _, l := range all {
 		group.Go(func() error {
 			l.found, l.err = a.measureRemote(ctx, l.partition, l.query)

@@ -99,6 +99,25 @@ func TestRemoteLookupsRunInParallel(t *testing.T) {
 	})
 }
 
+func TestRemoteLookupsHaveTheirOwnLimit(t *testing.T) {
+	inTiers(t, 20, func(t *testing.T, w *tiered) {
+		w.change(func(s *replica.TierSettings) { s.Lookups = 16 })
+		w.tier.Set(faketier.Faults{Hang: true})
+		first, second := w.startOffsets(offsetsRequest(baseTime+2, 20)), w.startOffsets(offsetsRequest(baseTime+2, 20))
+		fetch := start[*kmsg.FetchResponse](w, fetchRequest("remote", replica.Consumer, 0, 0))
+		if c := &w.Replicas.Remote; c.Running.Load() != 16+1 || c.Pending.Load() != 16 {
+			t.Errorf("%d running and %d pending, want the fetch beside 16 lookups", c.Running.Load(), c.Pending.Load())
+		}
+		w.tier.Set(faketier.Faults{})
+		fetch()
+		for _, wait := range []func() ([]string, time.Duration){first, second} {
+			if got, _ := wait(); !slices.Equal(got, slices.Repeat([]string{"2@0"}, 20)) {
+				t.Errorf("got %v", got)
+			}
+		}
+	})
+}
+
 func TestRemoteLookupTimesOut(t *testing.T) {
 	inTiers(t, 4, func(t *testing.T, w *tiered) {
 		w.tier.Set(faketier.Faults{Hang: true, Only: "remote-1/"})
