@@ -11,9 +11,11 @@ import (
 const (
 	// readAheadBytes limits what the streams that have started early may ask for.
 	readAheadBytes = 64 << 20
-	// overdraftBytes is room for batches that are larger than a stream asked for.
-	overdraftBytes = 16 << 20
-	maxWindow      = readAheadBytes / minFetchBytes
+	// oversizeBytes is room for batches that are larger than a stream asked for.
+	oversizeBytes = 16 << 20
+	maxWindow     = readAheadBytes / minFetchBytes
+	// windowGrowth multiplies the window after each correct prediction.
+	windowGrowth = 8
 )
 
 // readAhead detects a caller that runs the same query on one partition after another, and starts the streams of the
@@ -21,14 +23,14 @@ const (
 // differ can announce them instead.
 type readAhead struct {
 	partitions []*Partition
-	offsets    int64 // of all partitions, when they were opened
+	offsets    int64 // the number of offsets in all partitions, when they were opened
 
 	mu             sync.Mutex
-	pattern        query   // the last query, with open ends where it reached the ends of its log
+	pattern        query   // of the last query; see patternOf
 	position       int     // of the last partition that was read
 	window         int     // how many partitions to start early; grows while the pattern holds
 	bytesPerOffset float64 // fetched by the last read
-	reserved       int64
+	reserved       int64   // bytes, by all early streams
 }
 
 // Announce implements [scan.Source].
@@ -42,6 +44,18 @@ func (p *Partition) announce(q query) {
 
 func (p *Partition) endFor(q scan.Query) int64 { return p.current.Load().ReadableEnd(q.Committed) }
 
+// patternOf removes the bounds of a query that are just the start or the end of this log, so that it fits other logs.
+func (p *Partition) patternOf(q query) query {
+	if q.From == p.Info().Start {
+		q.From = 0
+	}
+	if q.To == p.endFor(q.Query) {
+		q.To = math.MaxInt64
+	}
+	return q
+}
+
+// predict returns the query that the next read of a partition is expected to have.
 func (a *readAhead) predict(p *Partition) query {
 	if p.announced != nil {
 		return *p.announced
@@ -61,59 +75,69 @@ func sameQuery(a, b query) bool {
 func (a *readAhead) claim(p *Partition, q query) *stream {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.discardUnless(p, q, q.Usage)
+	a.discardMismatch(p, q, q.Usage)
 	s := a.detach(p)
 	if s == nil {
 		s = p.newStream(q, 0)
 		defer p.cluster.running.Go(s.run)
 	}
 	close(s.claimed)
-	if p.cluster.readers.Load() == 1 {
-		a.startEarly(p, q)
+	if p.cluster.readers.Load() == 1 { // concurrent reads have no order to predict
+		a.moveTo(p, q)
+		a.fillWindow(q.Usage)
 	}
 	p.announced = nil
 	return s
 }
 
-// startEarly updates the pattern and starts streams early.
-func (a *readAhead) startEarly(p *Partition, q query) {
-	for _, skipped := range a.partitions[min(a.position, p.position):p.position] {
-		a.discardUnless(skipped, query{}, q.Usage)
+// moveTo stops the early streams of the partitions that the caller has skipped, and updates the prediction.
+func (a *readAhead) moveTo(p *Partition, q query) {
+	for i := a.position; i < p.position; i++ {
+		a.discard(a.partitions[i], q.Usage)
 	}
-	if p.announced != nil {
+	switch {
+	case p.announced != nil: // the empty pattern starts only the announced queries
 		a.pattern, a.window = query{}, maxWindow
-	} else if p.position > a.position && sameQuery(q, a.predict(p)) {
-		a.window = min(8*max(a.window, 1), maxWindow)
-	} else {
-		if a.pattern, a.window = q, 0; q.From == p.Info().Start {
-			a.pattern.From = 0
-		}
-		if q.To == p.endFor(q.Query) {
-			a.pattern.To = math.MaxInt64
-		}
+	case p.position > a.position && sameQuery(q, a.predict(p)):
+		a.window = min(windowGrowth*max(a.window, 1), maxWindow)
+	default:
+		a.pattern, a.window = p.patternOf(q), 0
 	}
 	a.position = p.position
-	following := a.partitions[p.position+1:]
-	for _, next := range following[:min(len(following), a.window)] {
-		predicted := a.predict(next)
-		if a.discardUnless(next, predicted, q.Usage); next.early != nil || predicted.From >= predicted.To {
+}
+
+// fillWindow starts the streams of the next partitions, as far as readAheadBytes allows.
+func (a *readAhead) fillWindow(usage *scan.Usage) {
+	following := a.partitions[a.position+1:]
+	for _, p := range following[:min(len(following), a.window)] {
+		q := a.predict(p)
+		a.discardMismatch(p, q, usage)
+		if p.early != nil || q.From >= q.To {
 			continue
 		}
 		const margin = 1.25
-		expected := margin * a.bytesPerOffset * float64(predicted.To-predicted.From)
+		expected := margin * a.bytesPerOffset * float64(q.To-q.From)
 		allowance := int64(min(minFetchBytes+expected, maxFetchBytes))
 		if a.reserved+allowance > readAheadBytes {
 			return
 		}
-		next.early, a.reserved = next.newStream(predicted, allowance), a.reserved+allowance
-		p.cluster.running.Go(next.early.run)
+		a.reserved += allowance
+		p.early = p.newStream(q, allowance)
+		p.cluster.running.Go(p.early.run)
 	}
 }
 
-// discardUnless stops the early stream of a partition if it has another query.
-func (a *readAhead) discardUnless(p *Partition, q query, usage *scan.Usage) {
+// discardMismatch discards the early stream of a partition if its query is not q.
+func (a *readAhead) discardMismatch(p *Partition, q query, usage *scan.Usage) {
 	if p.early != nil && !sameQuery(p.early.query, q) {
-		a.detach(p).stop(usage)
+		a.discard(p, usage)
+	}
+}
+
+// discard stops the early stream of a partition, if any, and adds what it has read to usage.
+func (a *readAhead) discard(p *Partition, usage *scan.Usage) {
+	if s := a.detach(p); s != nil {
+		s.stop(usage)
 	}
 }
 
@@ -125,14 +149,14 @@ func (a *readAhead) detach(p *Partition) (s *stream) {
 	return s
 }
 
-// overdraw reports whether a stream may keep more bytes than its allowance.
-func (a *readAhead) overdraw(s *stream, bytes int64) bool {
+// reserveMore reports whether a stream may keep the bytes by which it has exceeded its allowance.
+func (a *readAhead) reserveMore(s *stream, bytes int64) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if s.early != s { // claimed or discarded
+	if s.Partition.early != s { // claimed or discarded
 		return true
 	}
-	if a.reserved+bytes > readAheadBytes+overdraftBytes {
+	if a.reserved+bytes > readAheadBytes+oversizeBytes {
 		return false
 	}
 	s.reserved, a.reserved = s.reserved+bytes, a.reserved+bytes

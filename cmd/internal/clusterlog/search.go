@@ -138,7 +138,7 @@ func (s *stream) fetchRanges(ranges []protocol.OffsetRange) (fetches []*rangeFet
 	for _, f := range fetches {
 		s.allowance -= int64(len(f.RecordBatches))
 	}
-	if !claimed && s.allowance < 0 && !s.readAhead.overdraw(s, -s.allowance) {
+	if !claimed && s.allowance < 0 && !s.readAhead.reserveMore(s, -s.allowance) {
 		s.advance(result{}) // waits until the stream is claimed; the batches are then fetched again
 		return nil
 	}
