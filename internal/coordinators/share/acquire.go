@@ -25,74 +25,94 @@ type Range struct {
 // acquisition is the state of one call of Acquire.
 type acquisition struct {
 	AcquireRequest
-	p       *Partition
-	read    *BatchReader
-	limit   int16 // delivery count limit
-	expires int64
-	left    int64 // number of records that the member may still acquire
-	ranges  []Range
+	p             *Partition
+	read          *BatchReader
+	deliveryLimit int16
+	expires       int64 // when the locks expire
+	left          int64 // number of records that the member may still acquire
+	ranges        []Range
 }
 
 // Acquire locks available records of a read for a member, and returns them in ascending order. The ranges can include
 // offsets without a record for the member, such as markers; it acknowledges those as gaps.
-func (p *Partition) Acquire(d AcquireRequest, read *BatchReader, c Config, nowMs int64) []Range {
-	if d.MaxRecords <= 0 || read.reach(p.start) < p.start {
+func (p *Partition) Acquire(request AcquireRequest, read *BatchReader, c Config, nowMs int64) []Range {
+	if request.MaxRecords <= 0 || !read.reaches(p.start) {
 		return nil
 	}
-	end, ceiling := p.End(), int64(never)
-	a := acquisition{AcquireRequest: d, p: p, read: read, limit: c.DeliveryLimit, expires: nowMs + c.LockMs,
-		left: min(d.MaxRecords, c.MaxInFlight-(end-p.start))}
-	if a.left <= 0 { // the in-flight limit is reached, so only redeliveries are possible
-		a.left, ceiling = min(d.MaxRecords, end-read.Offset), end-1
+	a := acquisition{AcquireRequest: request, p: p, read: read, deliveryLimit: c.DeliveryLimit, expires: nowMs + c.LockMs}
+	end := p.End()
+	first, last := read.batches[0].First, int64(never)
+	if room := c.MaxInFlight - (end - p.start); room > 0 {
+		a.left = min(a.MaxRecords, room)
+	} else { // only redeliveries are possible
+		a.left, last = min(a.MaxRecords, end-read.Offset), end-1
 	}
-	base := read.batches[0].First
-	if read.Offset < base { // compaction has removed the offsets below base
-		p.archive(read.Offset, base-1, sharestate.Available)
-		if p.unseen = max(p.unseen, base); p.unseen >= end {
-			p.unseen = never
-		}
+	if read.Offset < first { // compaction has removed the offsets in between
+		p.archive(read.Offset, first-1, sharestate.Available)
+		p.moveUnseen(max(p.unseen, first), end)
 	}
-	a.walk(base, ceiling)
+	a.take(first, last)
 	if n := len(a.ranges); n > 0 && p.unseen != never {
-		if p.unseen = a.ranges[n-1].Last + 1; p.unseen >= end {
-			p.unseen = never
-		}
+		p.moveUnseen(a.ranges[n-1].Last+1, end)
 	}
 	return a.withoutAborted()
 }
 
-// walk acquires records between base and ceiling, from the in-flight batches and the gaps between them.
-func (a *acquisition) walk(base, ceiling int64) {
+// moveUnseen notes that the gaps below offset have no records left. There are no gaps at or above end.
+func (p *Partition) moveUnseen(offset, end int64) {
+	p.unseen = offset
+	if offset >= end {
+		p.unseen = never
+	}
+}
+
+// take acquires records from first to at most last. It alternates between the gap before an in-flight batch and the
+// batch itself, and ends with the records after the last batch.
+func (a *acquisition) take(first, last int64) {
 	p := a.p
-	at := max(base, p.start)
-	for i := p.find(at); a.left > 0; i++ {
+	next := max(first, p.start)
+	for i := p.find(next); a.left > 0; i++ {
 		if i == len(p.inFlight) {
-			a.takeNew(i, at, ceiling)
+			a.takeNew(i, next, last)
 			return
 		}
-		i += a.takeNew(i, max(at, p.unseen), p.inFlight[i].first-1)
+		i += a.takeNew(i, max(next, p.unseen), p.inFlight[i].first-1) // i still refers to the same batch
 		batch := &p.inFlight[i]
-		if a.left <= 0 || a.read.reach(batch.first) < batch.first {
+		if a.left <= 0 || !a.read.reaches(batch.first) {
 			return
 		}
-		a.takeAgain(batch, base, a.read.reach(batch.last))
-		at = batch.last + 1
+		a.redeliver(batch, first, a.read.reach(batch.last))
+		next = batch.last + 1
 	}
 }
 
 // takeNew acquires records from first to at most last that are not in flight. It inserts their in-flight batches at
 // index i, and returns how many it inserted.
 func (a *acquisition) takeNew(i int, first, last int64) int {
-	if first > last || a.read.reach(first) < first {
+	if first > last || !a.read.reaches(first) {
 		return 0
 	}
 	last = min(last, a.read.roundUp(first+a.left-1))
 	if i == 0 {
 		a.p.start = first // the log has no records between the old and the new start offset
 	}
-	var added []inFlightBatch
+	added := a.newBatches(first, last)
+	for j := range added {
+		batch := &added[j]
+		if a.Exact && batch.runs[0].size() > a.left { // the rest of the log batch stays available
+			batch.splitAt(batch.first + a.left)
+			batch.split = true
+		}
+		a.lock(&batch.runs[0], false)
+	}
+	a.p.inFlight = slices.Insert(a.p.inFlight, i, added...)
+	return len(added)
+}
+
+// newBatches divides the offsets from first to last into available in-flight batches; see AcquireRequest.BatchSize.
+func (a *acquisition) newBatches(first, last int64) (batches []inFlightBatch) {
 	add := func(upTo int64) {
-		added = append(added, newInFlightBatch(recordRange{first: first, last: upTo, delivery: sharestate.Available}))
+		batches = append(batches, newInFlightBatch(recordRange{first: first, last: upTo, delivery: sharestate.Available}))
 		first = upTo + 1
 	}
 	for _, b := range a.read.batches {
@@ -101,16 +121,7 @@ func (a *acquisition) takeNew(i int, first, last int64) int {
 		}
 	}
 	add(last)
-	for j := range added {
-		batch := &added[j]
-		if a.Exact && batch.runs[0].size() > a.left {
-			batch.splitAt(batch.first + a.left)
-			batch.split = true
-		}
-		a.lock(&batch.runs[0], false)
-	}
-	a.p.inFlight = slices.Insert(a.p.inFlight, i, added...)
-	return len(added)
+	return batches
 }
 
 // lock acquires a run (consecutive records in the same state) for the member. If extend is set, the run may be merged
@@ -124,63 +135,6 @@ func (a *acquisition) lock(r *recordRange, extend bool) {
 		return
 	}
 	a.ranges = append(a.ranges, Range{r.first, r.last, r.count})
-}
-
-// suspectThreshold returns the delivery count after which a record is suspected of crashing its consumers.
-func (a *acquisition) suspectThreshold() int16 { return max(2, (a.limit+1)/2) }
-
-// takeAgain acquires the available records of an in-flight batch from first to last. A member that gets suspect records
-// gets nothing from other batches.
-func (a *acquisition) takeAgain(batch *inFlightBatch, first, last int64) {
-	most := int16(-1)
-	for _, r := range batch.between(first, last) {
-		if r.free() {
-			most = max(most, r.count)
-		}
-	}
-	throttled := most >= a.suspectThreshold()
-	if most >= 0 && (!throttled || len(a.ranges) == 0) {
-		batch.split = batch.split || throttled || !batch.within(first, last) || a.Exact && batch.last-batch.first >= a.left
-		a.takeRuns(batch, batch.splitAt(first), last)
-	}
-	if throttled {
-		a.left = 0
-	}
-}
-
-// takeRuns acquires the available runs of an in-flight batch from index i up to the offset last. Each failed delivery
-// of a suspect record halves the part of the batch that a member gets, and on its last attempt a record is delivered
-// alone. This limits the number of good records that are archived together with a poison record.
-func (a *acquisition) takeRuns(batch *inFlightBatch, i int, last int64) {
-	var taken int64
-	portion := int64(-1)
-	for ; i < len(batch.runs) && batch.runs[i].first <= last; i++ {
-		r := batch.runs[i]
-		if !r.free() {
-			continue
-		}
-		n, lastAttempt := r.size(), a.limit > 2 && r.count == a.limit-1
-		if lastAttempt && taken > 0 {
-			return
-		}
-		if portion < 0 && r.count >= a.suspectThreshold() {
-			portion = max(1, (batch.last-batch.first+1)>>(r.count-a.suspectThreshold()+1))
-		}
-		if portion > taken {
-			n = min(n, portion-taken)
-		}
-		if a.Exact {
-			n = min(n, a.left)
-		}
-		if lastAttempt {
-			n = 1
-		}
-		batch.splitAt(r.first + n)
-		a.lock(&batch.runs[i], taken > 0)
-		if taken += n; lastAttempt || taken == portion || a.Exact && a.left == 0 {
-			return
-		}
-	}
 }
 
 // withoutAborted archives the acquired records of aborted transactions, and returns the other ones.

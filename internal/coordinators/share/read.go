@@ -29,6 +29,9 @@ func (r *BatchReader) reach(offset int64) int64 {
 	return min(offset, r.last())
 }
 
+// reaches reports whether there is a batch at or after offset.
+func (r *BatchReader) reaches(offset int64) bool { return r.reach(offset) == offset }
+
 func (r *BatchReader) last() int64 {
 	if len(r.batches) == 0 {
 		return -1
