@@ -1,11 +1,9 @@
 package target
 
 import (
-	"errors"
 	"path/filepath"
 	"slices"
 
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
@@ -16,6 +14,7 @@ import (
 //
 // The error is a *fs.PathError, or explains why a path is none of the three.
 func Resolve(fsys vfs.FS, paths []string) ([]Target, error) {
+	several := len(paths) > 1 // they may come from a wildcard
 	var out []Target
 	var expanded []string // the directories that a shell has listed for DIR/*
 	for _, path := range paths {
@@ -23,22 +22,18 @@ func Resolve(fsys vfs.FS, paths []string) ([]Target, error) {
 		if err != nil {
 			return nil, err
 		}
-		folder := filepath.Clean(path)
-		if !info.IsDir() {
-			if len(paths) == 1 || !selectsDir(path) {
-				if out, err = addFile(fsys, out, path, len(paths) > 1); err != nil {
-					return nil, err
-				}
-				continue
-			}
-			folder = filepath.Dir(path)
-			expanded = append(expanded, Absolute(folder))
+		switch {
+		case info.IsDir():
+			out, err = addDir(fsys, out, filepath.Clean(path), several)
+		case several && selectsDir(path):
+			expanded = append(expanded, Absolute(filepath.Dir(path)))
+			out, err = addDir(fsys, out, filepath.Dir(path), several)
+		default:
+			out, err = addFile(fsys, out, path, several)
 		}
-		found, err := resolveDir(fsys, folder)
-		if err != nil && (len(paths) == 1 || !layout.IsSystemName(filepath.Base(folder))) { // DIR/* includes lost+found
+		if err != nil {
 			return nil, err
 		}
-		out = append(out, found...)
 	}
 	for i, t := range out {
 		out[i].named = !t.whole && !slices.Contains(expanded, filepath.Dir(Absolute(t.Dir)))
@@ -46,52 +41,40 @@ func Resolve(fsys vfs.FS, paths []string) ([]Target, error) {
 	return mergeDuplicates(out), nil
 }
 
-// LogDirs returns the log directories among paths, even if they hold no partition.
-func LogDirs(fsys vfs.FS, paths []string) (out []string) {
-	for _, path := range paths {
-		if len(paths) > 1 && slices.Contains(dirFiles, filepath.Base(path)) {
-			path = filepath.Dir(path)
-		}
-		entries, err := fsys.ReadDir(path)
-		if path = filepath.Clean(path); err == nil && layout.IsLogDir(entries) && !layout.IsPartition(entries) &&
-			!slices.Contains(out, path) {
-			out = append(out, path)
+// mergeDuplicates merges targets with the same directory, as when a partition and its log directory are both named.
+func mergeDuplicates(all []Target) []Target {
+	indexOf := make(map[string]int, len(all))
+	out := all[:0]
+	for _, t := range all {
+		dir := Absolute(t.Dir)
+		if i, found := indexOf[dir]; found {
+			out[i].merge(t)
+		} else {
+			indexOf[dir] = len(out)
+			out = append(out, t)
 		}
 	}
 	return out
 }
 
-// mergeDuplicates merges targets with the same directory, as when a partition and its log directory are both named.
-func mergeDuplicates(all []Target) []Target {
-	at := make(map[string]int, len(all))
-	out := all[:0]
-	for _, t := range all {
-		i, twice := at[Absolute(t.Dir)]
-		if !twice {
-			at[Absolute(t.Dir)] = len(out)
-			out = append(out, t)
-			continue
-		}
-		before := &out[i]
-		before.whole, before.named = before.whole || t.whole, before.named || t.named
-		if before.Segments == nil || t.Segments == nil {
-			before.Segments = nil
-			continue
-		}
-		for _, base := range t.Segments {
-			if !before.Selects(base) {
-				before.Segments = append(before.Segments, base)
-			}
+// merge adds what another target selects in the same directory.
+func (t *Target) merge(other Target) {
+	t.whole, t.named = t.whole || other.whole, t.named || other.named
+	if other.Segments == nil {
+		t.Segments = nil
+	}
+	for _, base := range other.Segments {
+		if !t.Selects(base) {
+			t.Segments = append(t.Segments, base)
 		}
 	}
-	return out
 }
 
 // partitionTarget describes a partition directory that was named directly. Its parent counts as its log directory if it
 // looks like one.
 func partitionTarget(fsys vfs.FS, path string) Target {
-	folder, _ := layout.PartitionDirAt(path)
-	t := newTarget(path, folder)
+	name, _ := layout.PartitionDirAt(path)
+	t := newTarget(path, name)
 	parent := filepath.Dir(Absolute(path))
 	if entries, err := fsys.ReadDir(parent); err == nil && layout.IsLogDir(entries) {
 		t.LogDir = parent
@@ -99,11 +82,13 @@ func partitionTarget(fsys vfs.FS, path string) Target {
 	return t
 }
 
-func resolveDir(fsys vfs.FS, path string) (out []Target, err error) {
+// addDir adds a partition directory, or those in a log directory. Among several paths, a directory such as lost+found
+// is no error, because a wildcard matches it.
+func addDir(fsys vfs.FS, out []Target, path string, several bool) ([]Target, error) {
 	found, err := layout.FindPartitionDirs(fsys, path)
 	for _, l := range found {
 		if l.Path == path {
-			return []Target{partitionTarget(fsys, path)}, nil
+			return append(out, partitionTarget(fsys, path)), nil
 		}
 		t := newTarget(l.Path, l.PartitionDir)
 		t.LogDir, t.whole = path, true
@@ -111,6 +96,9 @@ func resolveDir(fsys vfs.FS, path string) (out []Target, err error) {
 			t.linkErr = layout.BrokenLink(l.Path, l.Lost)
 		}
 		out = append(out, t)
+	}
+	if several && layout.IsSystemName(filepath.Base(path)) {
+		return out, nil
 	}
 	return out, err
 }
@@ -129,20 +117,3 @@ func Absolute(path string) string {
 
 // SameDir reports whether two paths refer to the same directory, without following links.
 func SameDir(a, b string) bool { return Absolute(a) == Absolute(b) }
-
-// ZooKeeperModeDirs returns the log directories of the targets that a broker in ZooKeeper mode wrote.
-func ZooKeeperModeDirs(fsys vfs.FS, targets []Target) (dirs []string) {
-	var all []string
-	for _, t := range targets {
-		if t.LogDir != "" && !slices.Contains(all, t.LogDir) {
-			all = append(all, t.LogDir)
-		}
-	}
-	for _, dir := range all {
-		_, err := checkpoint.ReadMetaProperties(fsys, filepath.Join(dir, checkpoint.MetaPropertiesFile), all...)
-		if errors.As(err, new(*checkpoint.ZooKeeperError)) {
-			dirs = append(dirs, dir)
-		}
-	}
-	return dirs
-}
