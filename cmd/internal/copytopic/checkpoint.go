@@ -57,12 +57,12 @@ type checkpointStore interface {
 	clear(ctx context.Context) error
 }
 
-// newCheckpointStore uses the file if it has a name, and otherwise a group with the prefix.
-func newCheckpointStore(target *topic, file, prefix, id string) checkpointStore {
+// newCheckpointStore uses the file if it has a name, and otherwise the group.
+func newCheckpointStore(file, id string, group *groupStore) checkpointStore {
 	if file != "" {
 		return &fileStore{name: file, CopyID: id}
 	}
-	return &groupStore{target: target, group: prefix + id}
+	return group
 }
 
 // copyID identifies a copy by its two topics, independently of broker addresses.

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -30,6 +29,8 @@ var errNoOffsetsTopic = errors.New("the target cluster has not created " + kafka
 type groupStore struct {
 	target *topic
 	group  string
+	// omitsOffsets commits -1 with each checkpoint. Monitors would report a growing lag for a group that remains.
+	omitsOffsets bool
 }
 
 // lacksOffsetsTopic reports whether the offsets topic is missing, as opposed to its coordinator being down.
@@ -72,7 +73,7 @@ func (s *groupStore) load(ctx context.Context) (map[int32]checkpoint, error) {
 
 func (s *groupStore) save(ctx context.Context, partition int32, c checkpoint) error {
 	offset := c.TargetOffset
-	if strings.HasPrefix(s.group, ImportGroupPrefix) { // the group remains, so monitors would report a growing lag
+	if s.omitsOffsets {
 		offset = -1
 	}
 	metadata, err := json.Marshal(c)

@@ -80,7 +80,9 @@ func (m *Import) Await(ctx context.Context, partitions int) error {
 	if err != nil {
 		return err
 	}
-	m.checkpoints = newCheckpointStore(m.target, m.options.CheckpointFile, ImportGroupPrefix, idFor("", m.target))
+	id := idFor("", m.target)
+	m.checkpoints = newCheckpointStore(m.options.CheckpointFile, id,
+		&groupStore{target: m.target, group: ImportGroupPrefix + id, omitsOffsets: true})
 	m.saved, err = m.checkpoints.load(ctx)
 	return suggestCheckpointFile(err)
 }

@@ -91,7 +91,8 @@ func (c *copier) resume(ctx context.Context) error {
 }
 
 func (c *copier) loadCheckpoints(ctx context.Context) (map[int32]checkpoint, error) {
-	c.checkpoints = newCheckpointStore(c.target, c.checkpointFile, groupPrefix, copyID(c.source, c.target))
+	id := copyID(c.source, c.target)
+	c.checkpoints = newCheckpointStore(c.checkpointFile, id, &groupStore{target: c.target, group: groupPrefix + id})
 	hasRecords := slices.ContainsFunc(c.target.offsets, func(r offsetRange) bool { return !r.empty() })
 	saved, err := c.checkpoints.load(ctx)
 	switch {
