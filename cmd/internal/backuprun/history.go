@@ -17,7 +17,7 @@ const minRenewedBytes, maxGrowth = 256 << 10, 3
 func (p *partition) continues(s backup.State) (bool, error) {
 	fromEarlierRun := s.InPoint || s.Created.Before(p.pass.began)
 	switch {
-	case !s.Exists, s.TopicID != p.topic.ID, fromEarlierRun && matchesAny(p.pass.CopyAgain, p.name.Topic):
+	case !s.Exists, s.TopicID != p.topic.ID, fromEarlierRun && MatchesAny(p.pass.CopyAgain, p.name.Topic):
 		return false, nil
 	case p.start < s.First: // deleted records have returned
 		return false, nil

@@ -59,7 +59,8 @@ func (p *pass) open() error {
 	return p.admin.describeTopics(added)
 }
 
-func matchesAny(patterns []string, topic string) bool {
+// MatchesAny reports whether a topic matches one of the patterns of --topic or --exclude-topic.
+func MatchesAny(patterns []string, topic string) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool {
 		matches, _ := path.Match(strings.TrimSpace(pattern), topic)
 		return matches
@@ -69,7 +70,7 @@ func matchesAny(patterns []string, topic string) bool {
 func (p *pass) unmatched(patterns []string) []string {
 	names := slices.Collect(maps.Keys(p.topics))
 	return slices.DeleteFunc(slices.Clone(patterns), func(pattern string) bool {
-		return slices.ContainsFunc(names, func(name string) bool { return matchesAny([]string{pattern}, name) })
+		return slices.ContainsFunc(names, func(name string) bool { return MatchesAny([]string{pattern}, name) })
 	})
 }
 

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -127,10 +126,7 @@ func (o *options) backupTopicFilter(excluded []string) (func(topic string) bool,
 	}
 	_, err := o.wantedTopic("")
 	return func(topic string) bool {
-		return o.wantedPartition(topic, 0) && !slices.ContainsFunc(excluded, func(pattern string) bool {
-			matches, _ := path.Match(pattern, topic)
-			return matches
-		})
+		return o.wantedPartition(topic, 0) && !backuprun.MatchesAny(excluded, topic)
 	}, err
 }
 

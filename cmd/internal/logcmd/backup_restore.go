@@ -96,7 +96,7 @@ func backupRestoreCommand(o *options) *cobra.Command {
 	f := c.Flags()
 	f.BoolVar(&b.apply, "apply", false, "make the changes")
 	f.StringVar(&b.time, "time", "", "use the last restore point up to this `TIME`")
-	f.IntVar(&b.Point, "point", 0, "use the restore point with this `NUMBER`")
+	f.Var((*PointNumber)(&b.Point), "point", "use the restore point with this `NUMBER`")
 	f.StringSliceVar(&o.topics, "topic", nil, "only topics with these `NAMES`; * and ? match as in a shell")
 	f.StringSliceVar(&b.excluded, "exclude-topic", nil, "omit the topics with these `NAMES`")
 	f.StringArrayVar(&b.set, "set", nil, "`KEY=VALUE`, a topic config for all topics but the internal ones")
@@ -129,8 +129,11 @@ func (b *backupRestoreFlags) run(o *options, r rescue.Options) (*rescue.Summary,
 		return nil, fmt.Errorf("node %d has process.roles=%s: list all brokers, and no other node, with --brokers",
 			b.NodeID, roles)
 	}
-	b.Select = func(topics []string) ([]string, error) { return selectRestored(topics, o.topics, b.excluded) }
-	left := b.warnOfEarlierTopics(o, r)
+	left := 0
+	b.Select = func(point int, topics []string) ([]string, error) {
+		left = b.warnOfEarlierTopics(o, r, point)
+		return selectRestored(topics, o.topics, b.excluded)
+	}
 	summary, err := rescue.FromBackup(o.ctx, r, b.BackupOptions)
 	if err == nil {
 		summary.Left += left
@@ -144,10 +147,8 @@ func (b *backupRestoreFlags) run(o *options, r rescue.Options) (*rescue.Summary,
 
 func (b *backupRestoreFlags) readPoint(o *options, zone *time.Location) error {
 	switch {
-	case b.changed("point") && b.time != "":
+	case b.Point != 0 && b.time != "":
 		return errors.New("pass either --point or --time")
-	case b.changed("point") && b.Point < 1:
-		return errors.New("--point must be a number that tidemark backup list shows")
 	case b.time == "":
 		return nil
 	}

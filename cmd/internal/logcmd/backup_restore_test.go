@@ -34,7 +34,7 @@ func TestBackupRestoreCommand(t *testing.T) {
 		text   string
 	}{
 		{"third", 2, "specify a backup and a new directory"},
-		{"--point 0", 2, "--point must be"},
+		{"--point 0", 2, "specify a number that tidemark backup list shows"},
 		{"--point 2", 2, "no restore point 2"},
 		{"--point 1 --time now", 2, "either"},
 		{"--time=", 2, "--time is empty"},

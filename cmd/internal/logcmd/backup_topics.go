@@ -75,29 +75,25 @@ func (o *options) listBackupTopics(history backup.History, lastPoint int, zone *
 
 // warnOfEarlierTopics reports the topics of --topic whose records are in other points than the chosen one. It returns
 // how many of the warnings change the exit status, and leaves errors to the restore.
-func (b *backupRestoreFlags) warnOfEarlierTopics(o *options, r rescue.Options) (left int) {
+func (b *backupRestoreFlags) warnOfEarlierTopics(o *options, r rescue.Options, point int) (left int) {
 	if len(o.topics) == 0 {
-		return 0
-	}
-	point, err := b.From.Choose(b.Point, b.TimeMs, r.Zone)
-	if err != nil {
 		return 0
 	}
 	history, _, _ := b.From.History()
 	names, _ := selectRestored(slices.Sorted(maps.Keys(history)), o.topics, b.excluded)
 	for _, name := range names {
 		earlier := history.WithRecords(name)
-		if len(earlier) == 0 || earlier[0].Last() >= point.Number || kafka.IsInternalTopic(name) {
+		if len(earlier) == 0 || earlier[0].Last() >= point || kafka.IsInternalTopic(name) {
 			continue
 		}
 		w := rescue.Warning{Type: "warning", Kind: "other-point"}
 		what := "is not in"
 		for _, in := range history[name] {
-			if slices.Contains(in.Points, point.Number) {
+			if slices.Contains(in.Points, point) {
 				w.Kind, w.Left, what = "recreated", in.LastWithRecords == 0, "was deleted and created again before"
 			}
 		}
-		w.What = fmt.Sprintf("topic %s %s restore point %d; %s", name, what, point.Number,
+		w.What = fmt.Sprintf("topic %s %s restore point %d; %s", name, what, point,
 			topicrestore.SuggestPoints(history, name, r.Zone))
 		if r.Report(w); w.Left {
 			left++

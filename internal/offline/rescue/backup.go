@@ -23,8 +23,8 @@ type BackupOptions struct {
 	// Point is the number of the restore point. If it is 0, the last point is used, or the last one up to TimeMs.
 	Point  int
 	TimeMs *int64
-	// Select returns the topics to restore. If it is nil, all are restored.
-	Select  func(topics []string) ([]string, error)
+	// Select returns the topics to restore from the chosen point. If it is nil, all are restored.
+	Select  func(point int, topics []string) ([]string, error)
 	Configs map[string]string // set for every topic but the internal ones
 
 	NodeID      int32
@@ -113,7 +113,7 @@ func (r *backupRestore) selectTopics() (err error) {
 		names = append(names, t.Name)
 	}
 	if r.Select != nil {
-		if names, err = r.Select(names); err != nil && r.point.Unavailable() != nil {
+		if names, err = r.Select(r.point.Number, names); err != nil && r.point.Unavailable() != nil {
 			return fmt.Errorf("%w; restore point %d omits the unavailable topics %s", err, r.point.Number,
 				shortList(r.point.Unavailable()))
 		}

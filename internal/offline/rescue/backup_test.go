@@ -186,7 +186,7 @@ func TestNoRestoredGroupIsAheadOfTheData(t *testing.T) {
 	})
 	d.dropTopicIDsOfCommits(t)
 	b := d.backUp(t)
-	b.Select = func(all []string) ([]string, error) { return all[:len(all)-1], nil }
+	b.Select = func(_ int, all []string) ([]string, error) { return all[:len(all)-1], nil }
 	d.restored(t, b, "offset-ahead", "offsets-deleted", "offset-ahead").serve(t, startTidemark, func(c *client) {
 		c.create("other", 1)
 		v := c.view()
