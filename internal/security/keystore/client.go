@@ -9,9 +9,13 @@ import (
 	"time"
 )
 
-// Client holds the TLS configuration for the outgoing connections of a tool or node. It is immutable.
+// Client holds the TLS configuration for the outgoing connections of a tool or node. It is immutable. It does not
+// keep the settings, or each open connection would retain its own version of all configs of the node.
 type Client struct {
-	*tlsMaterial
+	config     *tls.Config
+	trust      *trustStore
+	clock      func() time.Time
+	warnings   []string
 	checksHost bool
 }
 
@@ -33,10 +37,16 @@ func NewClient(settings Settings, read ReadFile, clock func() time.Time) (*Clien
 	if err := m.chooseProtocols(); err != nil {
 		return nil, err
 	}
-	m.settings = nil // or each open connection would retain its own version of all configs of the node
 	_, set := settings(hostCheck)
-	return &Client{tlsMaterial: m, checksHost: !set || settings.has(hostCheck)}, nil
+	return m.newClient(!set || settings.has(hostCheck)), nil
 }
+
+func (m *tlsMaterial) newClient(checksHost bool) *Client {
+	return &Client{config: m.config, trust: m.trust, clock: m.clock, warnings: m.warnings, checksHost: checksHost}
+}
+
+// Warnings describes the settings and certificates that are partly or completely ignored.
+func (c *Client) Warnings() []string { return c.warnings }
 
 // DefaultEngineFactory is the only supported value of ssl.engine.factory.class.
 const DefaultEngineFactory = "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"
@@ -66,4 +76,4 @@ func (c *Client) ForHost(host string) *tls.Config {
 }
 
 // AsClient returns the TLS config of a client that has the listener's stores and does not verify host names.
-func (s *Server) AsClient() *tls.Config { return (&Client{tlsMaterial: s.tlsMaterial}).ForHost("") }
+func (s *Server) AsClient() *tls.Config { return s.newClient(false).ForHost("") }
