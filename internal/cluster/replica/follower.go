@@ -127,23 +127,9 @@ func (p *Partition) truncate(at fetchPosition, leader EpochEnd) (int64, error) {
 		if committed := to < p.hw.Load(); committed || !at.mayBeAcknowledged(to) {
 			return p.log.TruncateReplica(to, committed)
 		}
-		return p.truncateAcknowledged(to)
+		// Waiting for space would stall acks=all after an ordinary election, and then keep the replica out of the ISR.
+		return p.log.TruncateUncommitted(to)
 	})
-}
-
-// truncateAcknowledged saves uncommitted records only if the disk has room for them. Waiting for space would stall
-// acks=all after an ordinary election, and then keep the replica out of the ISR.
-func (p *Partition) truncateAcknowledged(offset int64) error {
-	copyErr := p.log.TruncateReplica(offset, true)
-	if !errors.Is(copyErr, commitlog.ErrDiskFull) {
-		return copyErr
-	}
-	err := p.log.TruncateReplica(offset, false)
-	if err == nil {
-		p.log.Space().StopWaiting()
-		p.log.Logger().Warn("truncated uncommitted records without waiting for space to save them", "error", copyErr)
-	}
-	return err
 }
 
 func truncationOffset(log *commitlog.Log, leader EpochEnd) int64 {

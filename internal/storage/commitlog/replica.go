@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"errors"
 	"fmt"
 
 	"tidemark/internal/storage/logview"
@@ -106,7 +107,26 @@ func (l *Log) storeReplicated(w *pendingWrite) error {
 // then ends where that began. If keep is set or the bytes may be corrupt, it first copies the bytes to cut-* files, and
 // changes nothing if that fails. After [ErrDiskFull], the caller should retry.
 func (l *Log) TruncateReplica(offset int64, keep bool) error {
-	offset, err := l.prepareTruncation(offset, keep || l.corruptFrom(offset))
+	return l.truncateReplica(offset, keep, l.space.Reserve)
+}
+
+// TruncateUncommitted is like [Log.TruncateReplica], but keeps intact bytes only if the disk has room for them.
+func (l *Log) TruncateUncommitted(offset int64) error {
+	copyErr := l.truncateReplica(offset, true, l.space.TryReserve)
+	if !errors.Is(copyErr, ErrDiskFull) {
+		return copyErr
+	}
+	err := l.TruncateReplica(offset, false)
+	if err == nil {
+		l.o.Logger.Warn("truncated uncommitted records without waiting for space to save them", "error", copyErr)
+	}
+	return err
+}
+
+type reserveFunc func(bytes int64) (*restore.Reservation, error)
+
+func (l *Log) truncateReplica(offset int64, keep bool, reserve reserveFunc) error {
+	offset, err := l.prepareTruncation(offset, keep || l.corruptFrom(offset), reserve)
 	if IsFull(err) {
 		return l.failUnlessFull("truncate "+l.name, err)
 	}
@@ -119,7 +139,7 @@ func (l *Log) TruncateReplica(offset int64, keep bool) error {
 	return l.TruncateTo(offset)
 }
 
-func (l *Log) prepareTruncation(offset int64, keep bool) (int64, error) {
+func (l *Log) prepareTruncation(offset int64, keep bool, reserve reserveFunc) (int64, error) {
 	held, err := l.Snapshot(logview.All)
 	if err != nil {
 		return 0, err
@@ -150,7 +170,7 @@ func (l *Log) prepareTruncation(offset int64, keep bool) (int64, error) {
 		}
 		if keep && from < end {
 			if space == nil {
-				if space, err = l.reserveTail(v, i, from); err != nil {
+				if space, err = reserveTail(v, i, from, reserve); err != nil {
 					return 0, err
 				}
 				defer space.Release()
@@ -166,7 +186,7 @@ func (l *Log) prepareTruncation(offset int64, keep bool) (int64, error) {
 }
 
 // reserveTail reserves room for cut-* copies of everything from a position in segment i on.
-func (l *Log) reserveTail(v *logView, i int, pos int64) (*restore.Reservation, error) {
+func reserveTail(v *logView, i int, pos int64, reserve reserveFunc) (*restore.Reservation, error) {
 	bytes := -pos
 	for ; i < len(v.segments); i++ {
 		end, err := v.endOf(i)
@@ -175,5 +195,5 @@ func (l *Log) reserveTail(v *logView, i int, pos int64) (*restore.Reservation, e
 		}
 		bytes += end
 	}
-	return l.space.Reserve(bytes)
+	return reserve(bytes)
 }

@@ -45,18 +45,23 @@ func (s *Space) Awaited() int64 {
 	return 0
 }
 
-// StopWaiting is for a caller that will not retry after a *SpaceError.
-func (s *Space) StopWaiting() { s.refused.Store(nil) }
-
 // Reservation is disk space that other repairs leave free.
 type Reservation struct {
 	space       *Space
 	total, left int64
 	unchecked   int64 // bytes written since the free space was last checked
+	optional    bool  // see TryReserve
 }
 
 // Reserve reserves room for a write, or returns a *SpaceError.
-func (s *Space) Reserve(bytes int64) (*Reservation, error) { return s.reserve(bytes, 0) }
+func (s *Space) Reserve(bytes int64) (*Reservation, error) {
+	return s.reserve(&Reservation{total: bytes, left: bytes})
+}
+
+// TryReserve is like Reserve for a caller that will not retry, so a failure does not count as waiting for space.
+func (s *Space) TryReserve(bytes int64) (*Reservation, error) {
+	return s.reserve(&Reservation{total: bytes, left: bytes, optional: true})
+}
 
 // ReserveForCopy is like Reserve for a copy of unknown size, of which written bytes exist. A new copy waits for the
 // space that the last one needed, so that it does not fetch its batches in vain.
@@ -64,12 +69,12 @@ func (s *Space) ReserveForCopy(bytes, written int64) (*Reservation, error) {
 	if written == 0 {
 		bytes = max(bytes, s.Awaited())
 	}
-	return s.reserve(bytes, written)
+	return s.reserve(&Reservation{total: written + bytes, left: bytes})
 }
 
-func (s *Space) reserve(bytes, written int64) (*Reservation, error) {
-	r := &Reservation{space: s, total: written + bytes, left: bytes}
-	if err := r.check(s.Reserved.Add(bytes)); err != nil {
+func (s *Space) reserve(r *Reservation) (*Reservation, error) {
+	r.space = s
+	if err := r.check(s.Reserved.Add(r.left)); err != nil {
 		r.Release()
 		return nil, err
 	}
@@ -82,10 +87,13 @@ func (r *Reservation) check(allReserved int64) error {
 	if r.total == 0 || s.Short == nil || !s.Short(allReserved) {
 		return nil
 	}
+	err := &SpaceError{Bytes: r.total, at: s.Clock()}
+	if r.optional {
+		return err
+	}
 	if s.Awaited() == 0 {
 		s.Logger.Warn("a repair is waiting for disk space, and continues when enough is free", "bytes", r.total)
 	}
-	err := &SpaceError{Bytes: r.total, at: s.Clock()}
 	s.refused.Store(err)
 	return err
 }
