@@ -29,6 +29,7 @@ import (
 	"tidemark/record"
 	"tidemark/test/harness/offlinetest"
 	"tidemark/test/harness/proc"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 )
 
@@ -103,10 +104,7 @@ func TestMemoryOfRebuiltIndexes(t *testing.T) {
 	if rerunWithoutConcurrentGC(t) {
 		return
 	}
-	segments := entriesLogBytes / entriesSegment
-	if testing.Short() {
-		segments = 2 // all take a minute with the race detector
-	}
+	segments := trial.Count(entriesLogBytes/entriesSegment, 2) // all take a minute with the race detector
 	dir := entriesLog(t, segments)
 	cfg := commitlog.DefaultConfig()
 	cfg.IndexIntervalBytes = 1

@@ -41,11 +41,8 @@ func TestOverlappingFaults(t *testing.T) {
 // failure may need several runs to recur.
 func runSeeds(t *testing.T, seeds int, plan seedPlan) {
 	t.Parallel()
-	if testing.Short() {
-		seeds = 2
-	}
 	counts := newFaultCounts(t)
-	for seed := range trial.Seeds(t, seeds) {
+	for seed := range trial.Seeds(t, trial.Count(seeds, 2)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 0))
 			o, overlap := randomOptions(rng, plan), cluster.Overlaps[seed%uint64(len(cluster.Overlaps))]

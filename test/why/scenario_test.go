@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/observe/why"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/trial"
 )
 
 // scenario brings about a cause, or a healthy state that is close to it.
@@ -36,10 +37,7 @@ const longestMinDuration = 40 * time.Millisecond
 // play expects exactly one finding from each source that can see the cause, and silence from the near miss. With -short
 // it plays every fourth scenario.
 func play(t *testing.T, scenarios []scenario) {
-	for i, s := range scenarios {
-		if testing.Short() && i%4 != 0 {
-			continue
-		}
+	for _, s := range trial.Sample(4, scenarios) {
 		t.Run(s.cause, func(t *testing.T) {
 			t.Parallel()
 			t.Run("cause", func(t *testing.T) { s.play(t, true) })

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"tidemark/test/golden"
+	"tidemark/test/harness/trial"
 )
 
 // TestLogCommandsGolden runs every reading command on the golden directories, including corrupt ones and old message
@@ -20,9 +21,9 @@ func TestLogCommandsGolden(t *testing.T) {
 		{"cat", "--format", "hex", "--limit", "2"}, {"stats", "--segments"}, {"txns"}, {"cache", "--files"},
 		{"histogram"},
 	}
-	for i, c := range golden.Cases(t) {
+	for _, c := range trial.Sample(8, golden.Cases(t)) {
 		for _, tree := range []golden.Tree{golden.Dir0, golden.Before, golden.Data} {
-			if !c.Has(tree) || testing.Short() && i%8 != 0 {
+			if !c.Has(tree) {
 				continue
 			}
 			dir := c.TreePath(t, tree)

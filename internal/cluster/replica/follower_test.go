@@ -60,10 +60,7 @@ func TestReopenedLogKeepsItsHighWatermark(t *testing.T) {
 // The followers have the records, but not yet the high watermark that covers them. The next leader dies too, so the
 // last broker would lose them if it had truncated to its own mark.
 func TestLeaderDiesRightAfterEachAcknowledgement(t *testing.T) {
-	w, rounds := newTestCluster(t, 0), 500
-	if testing.Short() {
-		rounds = 20
-	}
+	w, rounds := newTestCluster(t, 0), trial.Count(500, 20)
 	for range rounds {
 		leader := w.leader()
 		info, stored, err := leader.produce(2, record.DefaultBuilderOptions())

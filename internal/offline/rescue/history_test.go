@@ -16,14 +16,12 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 )
 
 func TestHistory(t *testing.T) {
-	moments, deletions := 60, 20
-	if testing.Short() {
-		moments, deletions = 10, 4
-	}
+	moments, deletions := trial.Count(60, 10), trial.Count(20, 4)
 	h := recordHistory(t, disk{vfs.NewMem(), []string{"/a", "/b"}, "1"}, startTidemark, 1, moments, deletions)
 	h.checkMoments(t, "/copy", func(int, disk, view) {})
 	want := h.checkCut(t, h.checkUndelete(t))

@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/offline/verify"
 	"tidemark/test/golden"
 	"tidemark/test/harness/offlinetest"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 )
 
@@ -124,10 +125,7 @@ func TestVerifyInUse(t *testing.T) {
 func TestVerifyGeneratedCorruption(t *testing.T) {
 	c := golden.Load(t, "10-clean-intact")
 	base, dir := offlinetest.Load(t, c, golden.Before)
-	tried, least := 0, 500
-	if testing.Short() {
-		least = 125
-	}
+	tried, least := 0, trial.Count(500, 125)
 	offlinetest.EachChange(t, base, dir, 8, 1, func(fsys vfs.FS, file, what string, changed []byte) {
 		tried++
 		if found := offlinetest.Verify(t, fsys, dir); len(found) == 0 && !harmless(t, fsys, dir, file, changed) {

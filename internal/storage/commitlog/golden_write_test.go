@@ -258,10 +258,7 @@ func compareHeaders(t *testing.T, want, got map[string]string) {
 // TestGoldenIndexesRebuiltInPlace corrupts the indexes of cleanly closed directories. The first lookup must rebuild
 // them.
 func TestGoldenIndexesRebuiltInPlace(t *testing.T) {
-	corruptions := []string{"missing", "garbage", "empty", "zeros"}
-	if testing.Short() {
-		corruptions = corruptions[:2]
-	}
+	corruptions := []string{"missing", "garbage", "empty", "zeros"}[:trial.Count(4, 2)]
 	for _, c := range trial.Sample(4, golden.Cases(t, "02-", "03-", "05-", "06-", "11-", "12-")) {
 		for _, corruption := range corruptions {
 			t.Run(c.Name+"/"+corruption, func(t *testing.T) {

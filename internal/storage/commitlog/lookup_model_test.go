@@ -103,10 +103,7 @@ type lookupModel struct {
 
 // eachLookupModel runs a test on new logs with random configs: a few with -short, and otherwise many.
 func eachLookupModel(t *testing.T, few, many int, test func(*lookupModel)) {
-	if testing.Short() {
-		many = few
-	}
-	for seed := range trial.Seeds(t, many) {
+	for seed := range trial.Seeds(t, trial.Count(many, few)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
 			rng := rand.New(rand.NewPCG(seed, 0))

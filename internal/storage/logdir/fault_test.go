@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
+	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -105,10 +106,7 @@ func (l *life) check(fsys vfs.FS) error {
 // TestEachFailure fails each file system call once, while two directories are opened, filled, checkpointed and closed,
 // and one partition is deleted. The next startup must succeed and find everything that was acknowledged.
 func TestEachFailure(t *testing.T) {
-	step := int64(1)
-	if testing.Short() {
-		step = 3
-	}
+	step := int64(trial.Count(1, 3))
 	for _, sticky := range []bool{false, true} {
 		var mem *vfs.Mem
 		runs := 0

@@ -28,10 +28,7 @@ const (
 
 // TestSimulation runs whole quorums in one goroutine, on the real log and on disks in memory.
 func TestSimulation(t *testing.T) {
-	seeds, events := 50, map[string]int{}
-	if testing.Short() {
-		seeds = 20
-	}
+	seeds, events := trial.Count(50, 20), map[string]int{}
 	for seed := range trial.Seeds(t, seeds) {
 		simulate(t, seed, events)
 	}
