@@ -53,6 +53,10 @@ type Decompression struct {
 	taken atomic.Int64
 }
 
+// collectAbove is the size above which a batch outside the budget forces garbage collections. Smaller ones exceed only
+// a very small budget, and the collections would cost many times more than decompressing them.
+const collectAbove = 8 << 20
+
 // NewDecompression returns the share of the configured budget that is for decompression.
 func NewDecompression(c *config.Broker) *Decompression {
 	size := c.MemoryBytes / decompressShare
@@ -70,18 +74,22 @@ func (d *Decompression) Acquire(n int64) {
 	d.taken.Add(n)
 	if n > d.size {
 		d.large.Lock()
-		runtime.GC() // the runtime would allocate first, and collect afterwards
+		if n > collectAbove {
+			runtime.GC() // the runtime would allocate first, and collect afterwards
+		}
 		return
 	}
 	// Acquire cannot fail, because there is no deadline and n fits the budget.
 	_ = d.free.Acquire(context.Background(), n)
 }
 
-// Release frees n bytes. After an oversized batch it returns the memory to the system at once; otherwise the garbage
+// Release frees n bytes. After a very large batch it returns the memory to the system at once; otherwise the garbage
 // collector could keep it while the next such batch allocates as much again.
 func (d *Decompression) Release(n int64) {
 	if n > d.size {
-		debug.FreeOSMemory()
+		if n > collectAbove {
+			debug.FreeOSMemory()
+		}
 		d.large.Unlock()
 		return
 	}

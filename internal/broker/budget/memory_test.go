@@ -1,6 +1,7 @@
 package budget
 
 import (
+	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,4 +34,18 @@ func TestDecompressionWaitsForItsShareOfTheBudget(t *testing.T) {
 			d.Release(n)
 		}
 	})
+}
+
+func TestOnlyVeryLargeBatchesForceGarbageCollections(t *testing.T) {
+	d := NewDecompression(&config.Broker{MemoryBytes: config.MinMemoryBytes})
+	for n, want := range map[int64]bool{5 << 20: false, 50 << 20: true} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		d.Acquire(n)
+		d.Release(n)
+		runtime.ReadMemStats(&after)
+		if got := after.NumForcedGC - before.NumForcedGC; (got > 0) != want {
+			t.Errorf("%d bytes forced %d collections", n, got)
+		}
+	}
 }
