@@ -79,8 +79,10 @@ func (m *StateMachine) DeleteOffsets(id string, topics []TopicPartitions) (each 
 	}
 	var records []Record
 	for _, t := range topics {
+		subscribed := g.subscribes(t.Topic)
+		each = slices.Grow(each, len(t.Partitions))
 		for _, p := range t.Partitions {
-			if g.subscribes(t.Topic) {
+			if subscribed {
 				each = append(each, ErrSubscribed)
 				continue
 			}

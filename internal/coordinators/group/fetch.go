@@ -1,7 +1,6 @@
 package group
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
@@ -54,23 +53,25 @@ func (m *StateMachine) Fetch(r *FetchRequest) ([]FetchedTopic, error) {
 	}
 	out := make([]FetchedTopic, len(r.Topics))
 	for i, t := range r.Topics {
-		out[i] = FetchedTopic{Topic: t.Topic, TopicID: t.TopicID}
-		for _, p := range t.Partitions {
-			out[i].Partitions = append(out[i].Partitions, m.fetch(r.Group, t, p, r.Stable))
-		}
+		out[i] = m.fetchTopic(r.Group, t, r.Stable)
 	}
 	return out, nil
 }
 
-func (m *StateMachine) fetch(group string, t TopicPartitions, partition int32, stable bool) FetchedPartition {
-	o, ok := m.offsets.get(group, t.Topic, partition)
-	switch {
-	case stable && m.pending.has(group, t.Topic, partition):
-		return noOffset(partition, ErrUnstableOffset)
-	case !ok, otherTopic(o.TopicID, t.TopicID):
-		return noOffset(partition, nil)
+func (m *StateMachine) fetchTopic(group string, t TopicPartitions, stable bool) FetchedTopic {
+	committed, pending := m.offsets[group][t.Topic], m.pending.open[group][t.Topic]
+	out := make([]FetchedPartition, len(t.Partitions))
+	for i, p := range t.Partitions {
+		switch o, ok := committed[p]; {
+		case stable && pending[p] > 0:
+			out[i] = noOffset(p, ErrUnstableOffset)
+		case !ok, otherTopic(o.TopicID, t.TopicID):
+			out[i] = noOffset(p, nil)
+		default:
+			out[i] = FetchedPartition{Partition: p, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata}
+		}
 	}
-	return o.fetched(partition)
+	return FetchedTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: out}
 }
 
 // otherTopic reports whether both ids are known and differ.
@@ -78,23 +79,14 @@ func otherTopic(a, b kafka.UUID) bool {
 	return a != b && a != kafka.ZeroUUID && b != kafka.ZeroUUID
 }
 
-func (o Offset) fetched(partition int32) FetchedPartition {
-	return FetchedPartition{Partition: partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata}
-}
-
-func (m *StateMachine) fetchAll(group string, stable bool) []FetchedTopic {
-	var out []FetchedTopic
-	for _, topic := range slices.Sorted(maps.Keys(m.offsets[group])) {
-		t := FetchedTopic{Topic: topic}
-		for partition, o := range m.offsets[group][topic] {
-			if stable && m.pending.has(group, topic, partition) {
-				t.Partitions = append(t.Partitions, noOffset(partition, ErrUnstableOffset))
-				continue
-			}
-			t.Partitions = append(t.Partitions, o.fetched(partition))
-		}
-		slices.SortFunc(t.Partitions, func(a, b FetchedPartition) int { return cmp.Compare(a.Partition, b.Partition) })
-		out = append(out, t)
+func (m *StateMachine) fetchAll(group string, stable bool) (out []FetchedTopic) {
+	topics := m.offsets[group]
+	out = slices.Grow(out, len(topics))
+	var partitions []int32
+	for _, topic := range slices.Sorted(maps.Keys(topics)) {
+		partitions = slices.AppendSeq(partitions[:0], maps.Keys(topics[topic]))
+		slices.Sort(partitions)
+		out = append(out, m.fetchTopic(group, TopicPartitions{Topic: topic, Partitions: partitions}, stable))
 	}
 	return out
 }

@@ -109,12 +109,13 @@ func (a *API) runLookups(lookups []*offsetLookup, run func(*offsetLookup)) {
 func eachOffset(c *call, request *kmsg.ListOffsetsRequest,
 	handle func(topic string, p offsetRequest, out *offsetResult, duplicate bool)) kmsg.Response {
 	response := newResponse[*kmsg.ListOffsetsResponse](request)
-	seen := seenNames[partitionKey]{}
+	seen := newSeenPartitions()
 	for _, t := range request.Topics {
+		seen.setTopic(topicKey{name: t.Topic})
 		out := kmsg.NewListOffsetsResponseTopic()
 		out.Topic, out.Partitions = t.Topic, make([]offsetResult, len(t.Partitions))
 		for i, p := range t.Partitions {
-			one, duplicate := &out.Partitions[i], seen.seenBefore(partitionKey{topic: t.Topic, partition: p.Partition})
+			one, duplicate := &out.Partitions[i], seen.seenBefore(p.Partition)
 			if handle(t.Topic, p, one, duplicate); duplicate && !c.chargeRepeat(memoryOf(one)) {
 				return nil
 			}

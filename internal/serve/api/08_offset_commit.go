@@ -31,7 +31,8 @@ func (a *API) offsetCommit(c *call, request *kmsg.OffsetCommitRequest, done func
 		return
 	}
 	commit := &group.CommitRequest{Group: request.Group, MemberID: request.MemberID, InstanceID: request.InstanceID,
-		Generation: request.Generation, Version: request.Version, RetentionMs: request.RetentionTimeMillis}
+		Generation: request.Generation, Version: request.Version, RetentionMs: request.RetentionTimeMillis,
+		Topics: make([]group.CommitTopic, 0, len(request.Topics))}
 	for _, t := range request.Topics {
 		if valid, ok := a.committable(c, t, &results); ok {
 			commit.Topics = append(commit.Topics, valid)

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -43,10 +45,11 @@ func (a *API) offsetFetch(c *call, request *kmsg.OffsetFetchRequest) kmsg.Respon
 func (c *call) chargeRepeatedOffsets(groups []kmsg.OffsetFetchRequestGroup) bool {
 	const metadataBytes = 4096
 	for _, g := range groups {
-		seen := seenNames[partitionKey]{}
+		seen := newSeenPartitions()
 		for _, t := range g.Topics {
+			seen.setTopic(topicKey{name: t.Topic, id: t.TopicID})
 			for _, p := range t.Partitions {
-				if seen.seenBefore(partitionKey{t.Topic, t.TopicID, p}) && !c.chargeRepeat(metadataBytes) {
+				if seen.seenBefore(p) && !c.chargeRepeat(metadataBytes) {
 					return false
 				}
 			}
@@ -60,7 +63,7 @@ func oneGroup(request *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRequestGroup {
 	asked := kmsg.NewOffsetFetchRequestGroup()
 	asked.Group = request.Group
 	if request.Topics != nil {
-		asked.Topics = []kmsg.OffsetFetchRequestGroupTopic{}
+		asked.Topics = make([]kmsg.OffsetFetchRequestGroupTopic, 0, len(request.Topics))
 	}
 	for _, t := range request.Topics {
 		one := kmsg.NewOffsetFetchRequestGroupTopic()
@@ -75,9 +78,10 @@ func fillOneGroup(response *kmsg.OffsetFetchResponse, g kmsg.OffsetFetchResponse
 	if response.Version >= groupErrorInFetch {
 		response.ErrorCode = g.ErrorCode
 	}
+	response.Topics = slices.Grow(response.Topics, len(g.Topics))
 	for _, t := range g.Topics {
 		out := kmsg.NewOffsetFetchResponseTopic()
-		out.Topic = t.Topic
+		out.Topic, out.Partitions = t.Topic, slices.Grow(out.Partitions, len(t.Partitions))
 		for _, p := range t.Partitions {
 			one := kmsg.NewOffsetFetchResponseTopicPartition()
 			one.Partition, one.Offset, one.LeaderEpoch = p.Partition, p.Offset, p.LeaderEpoch
@@ -107,7 +111,7 @@ func (a *API) fetchGroup(c *call, asked kmsg.OffsetFetchRequestGroup, stable boo
 			return
 		}
 		out := kmsg.NewOffsetFetchResponseGroup()
-		out.Group = asked.Group
+		out.Group, out.Topics = asked.Group, slices.Grow(out.Topics, len(fetched)+len(rejected))
 		for _, t := range fetched {
 			if asked.Topics != nil || a.mayList(c, &t) {
 				out.Topics = append(out.Topics, a.fetchedTopic(c, t))
@@ -121,7 +125,7 @@ func (a *API) fetchGroup(c *call, asked kmsg.OffsetFetchRequestGroup, stable boo
 // fetchable returns the topics that may be fetched, and error responses for the rest.
 func (a *API) fetchable(c *call, asked []kmsg.OffsetFetchRequestGroupTopic) (topics []group.TopicPartitions,
 	rejected []kmsg.OffsetFetchResponseGroupTopic) {
-	topics = []group.TopicPartitions{}
+	topics = make([]group.TopicPartitions, 0, len(asked))
 	for _, t := range asked {
 		known := true
 		if c.version() >= idsInOffsets {
@@ -161,8 +165,9 @@ func (a *API) mayList(c *call, t *group.FetchedTopic) bool {
 func (a *API) fetchedTopic(c *call, t group.FetchedTopic) kmsg.OffsetFetchResponseGroupTopic {
 	out := kmsg.NewOffsetFetchResponseGroupTopic()
 	out.Topic, out.TopicID = t.Topic, t.TopicID
-	for _, p := range t.Partitions {
-		one := kmsg.NewOffsetFetchResponseGroupTopicPartition()
+	out.Partitions = slices.Grow(out.Partitions, len(t.Partitions))
+	for i := range t.Partitions {
+		p, one := &t.Partitions[i], kmsg.NewOffsetFetchResponseGroupTopicPartition()
 		one.Partition, one.Offset, one.LeaderEpoch = p.Partition, p.Offset, p.LeaderEpoch
 		one.Metadata, one.ErrorCode = &p.Metadata, a.reportError(c, p.Err)
 		out.Partitions = append(out.Partitions, one)
@@ -173,7 +178,8 @@ func (a *API) fetchedTopic(c *call, t group.FetchedTopic) kmsg.OffsetFetchRespon
 // rejectedOffsetTopic gives all partitions of a topic one error.
 func (a *API) rejectedOffsetTopic(c *call, t kmsg.OffsetFetchRequestGroupTopic, err error,
 ) kmsg.OffsetFetchResponseGroupTopic {
-	rejected := group.FetchedTopic{Topic: t.Topic, TopicID: t.TopicID}
+	rejected := group.FetchedTopic{Topic: t.Topic, TopicID: t.TopicID,
+		Partitions: make([]group.FetchedPartition, 0, len(t.Partitions))}
 	for _, p := range t.Partitions {
 		rejected.Partitions = append(rejected.Partitions, group.FetchedPartition{Partition: p, Offset: -1,
 			LeaderEpoch: -1, Err: err})

@@ -2,6 +2,7 @@ package api
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -46,7 +47,8 @@ func (a *API) txnOffsetCommit(c *call, request *kmsg.TxnOffsetCommitRequest, don
 		return
 	}
 	commit := &group.CommitRequest{Group: request.Group, MemberID: request.MemberID, InstanceID: request.InstanceID,
-		Generation: request.Generation, Version: request.Version, RetentionMs: -1}
+		Generation: request.Generation, Version: request.Version, RetentionMs: -1,
+		Topics: make([]group.CommitTopic, 0, len(request.Topics))}
 	for _, t := range request.Topics {
 		if valid, ok := a.committableInTxn(c, t, results); ok {
 			commit.Topics = append(commit.Topics, valid)
@@ -83,7 +85,8 @@ func (a *API) committableInTxn(c *call, t kmsg.TxnOffsetCommitRequestTopic, resu
 		results.reject(t, a.reportError(c, kerr.UnknownTopicOrPartition))
 		return group.CommitTopic{}, false
 	}
-	valid := group.CommitTopic{Topic: topic.Name, TopicID: topic.ID}
+	valid := group.CommitTopic{Topic: topic.Name, TopicID: topic.ID,
+		Partitions: make([]group.CommitPartition, 0, len(t.Partitions))}
 	for _, p := range t.Partitions {
 		if topic.Partition(p.Partition) == nil {
 			results.set(topic.Name, p.Partition, a.reportError(c, kerr.UnknownTopicOrPartition))
@@ -153,6 +156,7 @@ func (a *API) fillTxnOffsets(c *call, commit *group.CommitRequest, results *txnO
 	i, separate := 0, len(results.response.Topics) == 0
 	for _, t := range commit.Topics {
 		out := results.topic(t.Topic, separate)
+		out.Partitions = slices.Grow(out.Partitions, len(t.Partitions))
 		for _, p := range t.Partitions {
 			code := a.reportError(c, err)
 			if err == nil {

@@ -30,6 +30,7 @@ func (a *API) offsetDelete(c *call, request *kmsg.OffsetDeleteRequest, done func
 		i, separate := 0, len(response.Topics) == 0 // as in commitResults
 		for _, t := range valid {
 			out := results.topic(t.Topic, separate)
+			out.Partitions = slices.Grow(out.Partitions, len(t.Partitions))
 			var deleted []int32
 			for _, p := range t.Partitions {
 				addDeleted(out, p, a.reportError(c, each[i]))
@@ -52,7 +53,7 @@ func (a *API) offsetDelete(c *call, request *kmsg.OffsetDeleteRequest, done func
 func (a *API) deletable(c *call, request *kmsg.OffsetDeleteRequest, results *deletionResults) []group.TopicPartitions {
 	var valid []group.TopicPartitions
 	for _, t := range request.Topics {
-		one := group.TopicPartitions{Topic: t.Topic}
+		one := group.TopicPartitions{Topic: t.Topic, Partitions: make([]int32, 0, len(t.Partitions))}
 		topic := a.Metadata.Image().Topic(t.Topic)
 		allowed := a.allowed(c, auth.Read, auth.Topic(t.Topic))
 		for _, p := range t.Partitions {

@@ -19,10 +19,11 @@ import (
 
 func (a *API) describeProducers(c *call, request *kmsg.DescribeProducersRequest) kmsg.Response {
 	response := newResponse[*kmsg.DescribeProducersResponse](request)
-	seen := seenNames[partitionKey]{}
+	seen := newSeenPartitions()
 	for _, t := range request.Topics {
+		seen.setTopic(topicKey{name: t.Topic})
 		out := kmsg.NewDescribeProducersResponseTopic()
-		out.Topic = t.Topic
+		out.Topic, out.Partitions = t.Topic, make([]kmsg.DescribeProducersResponseTopicPartition, 0, len(t.Partitions))
 		text, rejected := a.rejectedTopic(c, t.Topic)
 		for _, id := range t.Partitions {
 			p := kmsg.NewDescribeProducersResponseTopicPartition()
@@ -32,7 +33,7 @@ func (a *API) describeProducers(c *call, request *kmsg.DescribeProducersRequest)
 			} else {
 				a.describePartitionProducers(c, t.Topic, &p)
 			}
-			if seen.seenBefore(partitionKey{topic: t.Topic, partition: id}) && !c.chargeRepeat(memoryOf(&p)) {
+			if seen.seenBefore(id) && !c.chargeRepeat(memoryOf(&p)) {
 				return nil
 			}
 			out.Partitions = append(out.Partitions, p)

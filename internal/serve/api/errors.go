@@ -155,9 +155,11 @@ func findCode(err error) (n int16, known bool) {
 	if err == nil {
 		return none, true
 	}
+	// A response may have an error for each of thousands of partitions, and errors.Is is slow.
+	bare := isBare(err)
 	for _, table := range [][]errorCode{codes, shareStateCodes, shareDeliveryCodes, groupCodes} {
 		for _, c := range table {
-			if errors.Is(err, c.err) {
+			if err == c.err || !bare && errors.Is(err, c.err) { //nolint:errorlint // see above
 				return c.code, true
 			}
 		}
@@ -167,6 +169,15 @@ func findCode(err error) (n int16, known bool) {
 	}
 	n = codeOfType(err)
 	return n, n != kerr.UnknownServerError.Code
+}
+
+// isBare reports whether an error matches only itself.
+func isBare(err error) bool {
+	switch err.(type) { //nolint:errorlint // only the outermost error matters
+	case interface{ Unwrap() error }, interface{ Unwrap() []error }, interface{ Is(error) bool }:
+		return false
+	}
+	return true
 }
 
 // codeOfType maps the errors that are matched by type rather than by value.

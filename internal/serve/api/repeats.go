@@ -3,8 +3,6 @@ package api
 import (
 	"fmt"
 	"reflect"
-
-	"tidemark/internal/kafka"
 )
 
 // For some APIs, Kafka returns a full result for each duplicate name. Without a limit, a small request could therefore
@@ -19,11 +17,34 @@ const (
 var errRepeats = fmt.Errorf("the request repeats names so often that the duplicate results exceed %d MiB: name each "+
 	"group, resource or partition once", maxRepeatedBytes>>20)
 
-// partitionKey identifies a partition of a request, by topic name or by topic id.
-type partitionKey struct {
-	topic     string
-	topicID   kafka.UUID
-	partition int32
+// seenPartitions finds the repeated partitions of a request. It is a sparse bitmap, because a map entry with the topic
+// for each partition would cost more than the rest of a large request.
+type seenPartitions struct {
+	topics map[topicKey]int32
+	topic  int32               // the number of the current topic
+	words  map[[2]int32]uint64 // by topic number and partition/64
+}
+
+func newSeenPartitions() seenPartitions {
+	return seenPartitions{topics: map[topicKey]int32{}, words: map[[2]int32]uint64{}}
+}
+
+// setTopic selects the topic for the following calls of seenBefore.
+func (s *seenPartitions) setTopic(topic topicKey) {
+	number, known := s.topics[topic]
+	if !known {
+		number = int32(len(s.topics))
+		s.topics[topic] = number
+	}
+	s.topic = number
+}
+
+// seenBefore records a partition and reports whether it was seen before.
+func (s *seenPartitions) seenBefore(partition int32) bool {
+	key, bit := [2]int32{s.topic, partition >> 6}, uint64(1)<<(partition&63)
+	word := s.words[key]
+	s.words[key] = word | bit
+	return word&bit != 0
 }
 
 // seenNames finds the repeated names of a request.

@@ -1,0 +1,20 @@
+package api
+
+import (
+	"math"
+	"testing"
+)
+
+func TestSeenPartitions(t *testing.T) {
+	seen := newSeenPartitions()
+	for _, want := range []bool{false, true} {
+		for _, topic := range []topicKey{{name: "a"}, {name: "b"}, {}, {id: [16]byte{1}}} {
+			seen.setTopic(topic)
+			for _, partition := range []int32{64, 0, 1, 32, 63, -1, -64, math.MaxInt32, math.MinInt32} {
+				if seen.seenBefore(partition) != want {
+					t.Errorf("partition %d of %v: want %v", partition, topic, want)
+				}
+			}
+		}
+	}
+}
