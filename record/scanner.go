@@ -13,6 +13,11 @@ const (
 	minReadAhead = 1 << 10
 	maxReadAhead = 64 << 10
 
+	// Up to smallEntryBytes, copying an entry costs less than a separate read of the next header.
+	smallEntryBytes = 4 << 10
+	// A scan that has read longScanBytes is no lookup from an index entry, and is likely to continue.
+	longScanBytes = 16 << 10
+
 	// DefaultMaxBatch is the default for Scanner.MaxBatchBytes.
 	DefaultMaxBatch = 1 << 30
 )
@@ -87,6 +92,28 @@ func (s *Scanner) Prefetch(n int) error {
 	return err
 }
 
+// Following returns the bytes after the current entry that are in the buffer. After a small entry, it reads on until
+// they include a header, if the range has one. It invalidates loaded bytes as Next does, and its errors come from the
+// reader.
+func (s *Scanner) Following() ([]byte, error) {
+	if size := s.next - s.pos; size <= smallEntryBytes {
+		if _, err := s.load(s.pos, int(size)+HeaderSize); err != nil {
+			return nil, err
+		}
+	}
+	if skip := s.next - s.bufPos; skip >= 0 && skip < int64(len(s.buf)) {
+		return s.buf[skip:], nil
+	}
+	return nil, nil
+}
+
+// Skip moves past the first n bytes of [Scanner.Following], which must be whole entries. There is no current entry
+// until the next call of Next.
+func (s *Scanner) Skip(n int) {
+	s.next += int64(n)
+	s.pos = s.next
+}
+
 // Header returns the header of the current entry.
 func (s *Scanner) Header() Header { return s.header }
 
@@ -139,6 +166,11 @@ func (s *Scanner) RawHeader() ([]byte, error) {
 // whether its checksum is right.
 func (s *Scanner) ValidCRC() (bool, error) {
 	at, end := s.pos+int64(s.header.crcStart()), s.pos+int64(s.header.SizeBytes)
+	if s.header.SizeBytes <= maxReadAhead { // keeps the header in the buffer, so that Batch needs no second read
+		if _, err := s.load(s.pos, int(s.header.SizeBytes)); err != nil {
+			return false, err
+		}
+	}
 	crc := uint32(0)
 	for at < end {
 		p, err := s.load(at, int(min(end-at, maxReadAhead)))
@@ -173,7 +205,11 @@ func (s *Scanner) load(pos int64, n int) ([]byte, error) {
 		}
 		s.buf = s.buf[:copy(s.buf, s.buf[skip:])]
 	} else {
-		s.ahead = max(s.ahead/2, minReadAhead)
+		if s.scanned >= longScanBytes && s.header.SizeBytes <= smallEntryBytes {
+			s.ahead = min(2*s.ahead, maxReadAhead)
+		} else {
+			s.ahead = max(s.ahead/2, minReadAhead)
+		}
 		s.buf = s.buf[:0]
 	}
 	s.bufPos = pos

@@ -173,13 +173,13 @@ func (r *segmentReader) fill(size int) error {
 func (r *segmentReader) check() (good int, stuck bool, err error) {
 	c, most := r.chunk, fullChunkBytes
 	for r.next < r.filter.To {
-		h, entry, _, err := record.NextEntry(c.data[good:])
+		h, entry, following, err := record.NextEntry(c.data[good:])
 		if err != nil {
 			stuck = !errors.Is(err, record.ErrShort)
 			break
 		}
 		stuck = !(batchlog.OffsetRange{From: r.next, Limit: r.Limit}).Holds(&h) || !record.ValidCRC(entry)
-		if !stuck && h.BaseOffset > r.next {
+		if !stuck && h.BaseOffset > r.next && !batchlog.Precedes(h.LastOffset, following) {
 			if stuck, err = r.falseGap(&h, c.pos+int64(good)); err != nil {
 				return 0, false, fmt.Errorf("read segment %020d: %w", r.Base, err)
 			}
@@ -196,8 +196,7 @@ func (r *segmentReader) check() (good int, stuck bool, err error) {
 	return good, stuck, nil
 }
 
-// ReadAt reads the segment, from the chunk if that has the bytes. Compaction can leave a gap before every batch, and
-// each gap requires reading the following header.
+// ReadAt reads the segment, from the chunk if that has the bytes.
 func (r *segmentReader) ReadAt(p []byte, pos int64) (int, error) {
 	if at := pos - r.chunk.pos; at >= 0 && at+int64(len(p)) <= int64(len(r.chunk.data)) {
 		return copy(p, r.chunk.data[at:]), nil

@@ -65,9 +65,8 @@ func recordCountMatches(entry []byte) bool {
 // A CRC is linear: flipping a bit changes it by a pattern that depends only on the bit's distance from the end. One
 // pass from the end can therefore compare the pattern of every bit with the observed difference.
 func flippedBit(entry []byte) (bit int, ok bool) {
-	const crcAt, coveredAt = 17, 21
-	table := crc32.MakeTable(crc32.Castagnoli)
-	diff := binary.BigEndian.Uint32(entry[crcAt:]) ^ crc32.Checksum(entry[coveredAt:], table)
+	const crcAt = 17
+	diff := binary.BigEndian.Uint32(entry[crcAt:]) ^ crc32.Checksum(entry[coveredAt:], castagnoli)
 	if diff == 0 {
 		return 0, false
 	}
@@ -78,14 +77,14 @@ func flippedBit(entry []byte) (bit int, ok bool) {
 	}
 	var pattern [8]uint32
 	for b := range pattern {
-		pattern[b] = table[1<<b]
+		pattern[b] = castagnoli[1<<b]
 	}
 	for at := len(entry) - 1; at >= coveredAt; at-- {
 		for b, p := range pattern {
 			if p == diff {
 				bit, found = at*8+b, found+1
 			}
-			pattern[b] = table[p&0xff] ^ p>>8
+			pattern[b] = castagnoli[p&0xff] ^ p>>8
 		}
 	}
 	return bit, found == 1

@@ -15,7 +15,7 @@ type Options struct {
 	// Checksums verifies each batch, which reads the whole file instead of the headers. A caller that loads every
 	// batch anyway saves a read by verifying the loaded bytes itself and calling [Reader.Reject].
 	Checksums bool
-	// Gaps checks each gap in the offsets against the following batch, at the cost of one small read for each gap.
+	// Gaps checks each gap in the offsets against the following batch, which costs a small read if the batch is large.
 	// Without it, Next accepts a batch whose base offset is too high, and [Reader.LocateCorruption] rejects it later.
 	Gaps bool
 	// MaxBatchBytes limits the size that [Reader.Batch] loads; 0 means [record.DefaultMaxBatch].
@@ -105,8 +105,11 @@ func (r *Reader) check(h *record.Header, pos int64) error {
 			return r.corruption(pos, h, WrongChecksum)
 		}
 	}
-	if !r.opts.Gaps {
+	if !r.opts.Gaps || h.BaseOffset == r.now.from {
 		return nil
+	}
+	if following, err := r.sc.Following(); err != nil || Precedes(h.LastOffset, following) {
+		return err
 	}
 	if wrong, err := r.followsFalseGap(h, pos, &r.now); err != nil || !wrong {
 		return err

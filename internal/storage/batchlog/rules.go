@@ -25,7 +25,11 @@ type OffsetRange struct {
 //
 // Kafka does not check that offsets increase. It keeps a batch that repeats offsets, and moves the log end back.
 func (o OffsetRange) Holds(h *record.Header) bool {
-	return o.From <= h.BaseOffset && h.BaseOffset <= h.LastOffset && h.LastOffset < o.Limit
+	return o.holds(h.BaseOffset, h.LastOffset)
+}
+
+func (o OffsetRange) holds(base, last int64) bool {
+	return o.From <= base && base <= last && last < o.Limit
 }
 
 // rejectReason explains why a batch is outside the range.
@@ -49,6 +53,12 @@ func FalseGap(log io.ReaderAt, h *record.Header, from, next, end int64) (bool, e
 		return false, err
 	}
 	return err == nil && from <= after.BaseOffset && after.BaseOffset <= min(after.LastOffset, h.LastOffset), nil
+}
+
+// Precedes reports whether the bytes after a batch begin with an offset above its last one. That rules out a [FalseGap]
+// without a read.
+func Precedes(lastOffset int64, following []byte) bool {
+	return len(following) >= lengthAt && record.Batch(following).BaseOffset() > lastOffset
 }
 
 // isIOError reports whether an error from [HeaderAt] comes from a failed read, and so says nothing about the bytes.

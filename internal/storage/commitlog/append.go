@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"errors"
+	"sync"
 
 	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
@@ -191,9 +192,14 @@ func (l *Log) store(w *pendingWrite, update *producerstate.Update) error {
 	return nil
 }
 
+// batchLists holds the scratch space of appendToSegment. A follower appends thousands of small batches at once.
+var batchLists = sync.Pool{New: func() any { return new([]segment.Batch) }}
+
 // appendToSegment writes and indexes the batches, which begin at pos. If the disk is full, the log stays as it was.
 func (l *Log) appendToSegment(w *pendingWrite, pos int64) error {
-	batches := make([]segment.Batch, 0, 4) // stays on the stack for a small write
+	list := batchLists.Get().(*[]segment.Batch)
+	defer batchLists.Put(list)
+	batches := (*list)[:0]
 	for rest := w.bytes; len(rest) > 0; {
 		h, _, more, err := record.NextEntry(rest)
 		if err != nil {
@@ -207,5 +213,6 @@ func (l *Log) appendToSegment(w *pendingWrite, pos int64) error {
 		pos += int64(h.SizeBytes)
 		rest = more
 	}
+	*list = batches
 	return l.writer.active.Append(w.bytes, batches...)
 }

@@ -30,7 +30,11 @@ type Batch struct {
 	span    Span // the part that has not been read
 	segment int64
 	scanner *record.Scanner
+	yielded int // bytes so far, up to maxGrownReadBytes
 }
+
+// The reads of an iteration grow with its progress up to maxGrownReadBytes, because each one searches the indexes.
+const maxGrownReadBytes = 64 << 10
 
 // Batches yields the batches that overlap a span, markers and aborted ones included. An error from [Reader.Read] or ctx
 // ends the iteration. After corruption, the caller may start again at [Reader.AfterCorruption].
@@ -61,7 +65,7 @@ func (r *Reader) yieldSlice(b *Batch, yield func(*Batch, error) bool) (more bool
 	start, end := s.From, r.EndOffset()
 	upTo := min(end, r.SegmentEnd(s.To-1)) // corruption in a later segment does not concern the span
 	slice, err := r.Read(start, ReadOptions{
-		MaxBytes: max(s.ReadAhead, 1), MinOneBatch: true, UpTo: upTo, Isolation: s.Isolation})
+		MaxBytes: max(s.ReadAhead, b.yielded, 1), MinOneBatch: true, UpTo: upTo, Isolation: s.Isolation})
 	if err != nil {
 		return false, err
 	}
@@ -81,7 +85,7 @@ func (r *Reader) yieldSlice(b *Batch, yield func(*Batch, error) bool) (more bool
 		if pastEnd || !yield(b, nil) {
 			return false, nil
 		}
-		s.From = max(s.From, b.NextOffset())
+		s.From, b.yielded = max(s.From, b.NextOffset()), min(b.yielded+int(b.SizeBytes), maxGrownReadBytes)
 	}
 	if s.From == start {
 		return false, wrapCorruption(b.scanner.Err())

@@ -3,6 +3,7 @@ package producerstate
 import (
 	"fmt"
 
+	"tidemark/internal/storage/batchlog"
 	"tidemark/record"
 )
 
@@ -25,15 +26,16 @@ func BatchOf(h record.Header, entry []byte) (Batch, error) {
 
 // parseMarker decodes the transaction marker in a control batch. It returns nil if compaction removed the record.
 func parseMarker(entry []byte) (*Marker, error) {
-	it, err := record.NewIterator(entry, record.IterOptions{})
-	if err != nil {
-		return nil, err
+	for r, err := range batchlog.Records(entry, record.IterOptions{}) {
+		if err != nil {
+			return nil, err
+		}
+		return markerOf(r)
 	}
-	defer it.Close()
-	if !it.Next() {
-		return nil, it.Err()
-	}
-	r := it.Record()
+	return nil, nil
+}
+
+func markerOf(r *record.Record) (*Marker, error) {
 	kind, message, err := record.ParseControl(r.Key, r.Value)
 	if err != nil {
 		return nil, err

@@ -11,6 +11,15 @@ type VerifiedRange struct {
 	Transactional bool   // one of the batches may belong to a transaction
 }
 
+// extend adds the reader's current batch, which the caller has verified, and the valid batches that are buffered after
+// it. upTo and limit bound their positions and offsets.
+func (v *VerifiedRange) extend(r *batchlog.Reader, upTo, limit int64) error {
+	current := r.Header().IsTransactional()
+	later, err := r.SkipValid(upTo, limit)
+	v.End, v.Next, v.Transactional = min(r.End(), upTo), r.Header().NextOffset(), v.Transactional || current || later
+	return err
+}
+
 // maxUnsentBytes is how far Read continues past its range to verify the batch in which the range ends. Receivers
 // discard that batch and fetch it again, so a large one would be verified twice.
 const maxUnsentBytes = 16 << 10
@@ -50,8 +59,7 @@ func (s localSegment) read(first Location, upTo, end, next int64) (VerifiedRange
 		case h.LastOffset >= next:
 			sc.rejectBeyond(next)
 		default:
-			out.End, out.Next = min(sc.End(), upTo), h.NextOffset()
-			out.Transactional = out.Transactional || h.IsTransactional()
+			err = out.extend(sc.Reader, upTo, next)
 		}
 	}
 	if err == nil {

@@ -65,11 +65,12 @@ func (s *Segment) recoverLocked(strict bool, limit int64, w *batchRewriter, fn B
 	s.limit.Store(limit)
 	sc := s.scan(0, size, o)
 	defer sc.close()
+	load := sc.Batch // a method value allocates
 	for sc.next() {
 		if err := w.add(sc.Header(), sc.Pos()); err != nil {
 			return r, err
 		}
-		if err := s.recoverBatch(&sc, &r, b, fn); err != nil {
+		if err := s.recoverBatch(&sc, &r, b, fn(sc.Header(), load)); err != nil {
 			return r, err
 		}
 	}
@@ -89,8 +90,8 @@ func (s *Segment) recoverLocked(strict bool, limit int64, w *batchRewriter, fn B
 	return r, nil
 }
 
-func (s *Segment) recoverBatch(sc *scanner, r *RecoveryResult, b *indexBuilder, fn BatchFunc) error {
-	err := fn(sc.Header(), sc.Batch)
+// recoverBatch indexes or rejects the scanner's batch, for which the BatchFunc has returned err.
+func (s *Segment) recoverBatch(sc *scanner, r *RecoveryResult, b *indexBuilder, err error) error {
 	if corrupt := batchlog.AsCorruption(err); corrupt != nil {
 		sc.Reject(corrupt.Reason)
 		return nil

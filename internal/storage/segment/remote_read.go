@@ -54,12 +54,14 @@ func (s *RemoteSegment) read(first Location, upTo, end, _ int64) (VerifiedRange,
 	if err := readFull(part.log, part.bytes, pos); err != nil {
 		return out, err
 	}
-	var batches batchlog.Reader
+	batches := readers.Get().(*batchlog.Reader)
+	defer recycle(batches)
 	batches.Reset(&part, pos, pos+int64(len(part.bytes)), s.batchOptions(scanOptions{checksums: true, gaps: true}))
 	for batches.Next() && batches.End() <= upTo && batches.Header().LastOffset < s.clip {
-		h := batches.Header()
-		out.End, out.Bytes, out.Next = batches.End(), part.bytes[:batches.End()-pos], h.NextOffset()
-		out.Transactional = out.Transactional || h.IsTransactional()
+		if err := out.extend(batches, upTo, s.clip); err != nil {
+			return VerifiedRange{End: pos}, err
+		}
+		out.Bytes = part.bytes[:out.End-pos]
 	}
 	if err := batchlog.IgnoreCorruption(batches.Err()); err != nil || len(out.Bytes) > 0 {
 		return out, err

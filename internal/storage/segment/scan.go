@@ -12,6 +12,11 @@ import (
 
 var readers = sync.Pool{New: func() any { return new(batchlog.Reader) }}
 
+func recycle(r *batchlog.Reader) {
+	r.Reset(nil, 0, 0, batchlog.Options{})
+	readers.Put(r)
+}
+
 // scanOptions configures a scanner. The zero value reads only headers and skips corruption.
 type scanOptions struct {
 	checksums, gaps  bool // see batchlog.Options
@@ -70,8 +75,7 @@ func (s *Segment) batchOptions(o scanOptions) batchlog.Options {
 
 // close returns the buffer to the pool, which invalidates the batches that were loaded.
 func (sc *scanner) close() {
-	sc.Reset(nil, 0, 0, batchlog.Options{})
-	readers.Put(sc.Reader)
+	recycle(sc.Reader)
 	sc.Reader = nil
 }
 

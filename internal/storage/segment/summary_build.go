@@ -79,7 +79,7 @@ func (s *Segment) addExactly(sum *summary.Summary, sc *scanner) error {
 	b := summary.BatchOf(sc.Header(), sc.Pos())
 	if b.Smallest == summary.Unknown {
 		smallest, err := s.smallestOf(sc)
-		if failed := new(record.ReadError); errors.As(err, &failed) {
+		if failed, ok := errors.AsType[*record.ReadError](err); ok {
 			return batchlog.IgnoreCorruption(failed.Err)
 		}
 		if err == nil {

@@ -153,14 +153,11 @@ func IsAbort(h record.Header, load func() ([]byte, error)) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	it, err := record.NewIterator(batch, record.IterOptions{})
-	if err != nil {
-		return false, nil
+	for r, err := range batchlog.Records(batch, record.IterOptions{}) {
+		if err == nil {
+			kind, err := record.ParseControlKey(r.Key)
+			return err == nil && kind == record.ControlAbort, nil
+		}
 	}
-	defer it.Close()
-	if !it.Next() {
-		return false, nil
-	}
-	kind, err := record.ParseControlKey(it.Record().Key)
-	return err == nil && kind == record.ControlAbort, nil
+	return false, nil
 }

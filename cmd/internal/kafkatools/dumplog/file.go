@@ -1,12 +1,14 @@
 package dumplog
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"math"
 	"os"
+	"slices"
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/record"
@@ -18,6 +20,7 @@ const (
 	lengthPrefix      = 12 // leading bytes that an entry's length field does not count
 	minRecordOverhead = 14
 	positionOfLength  = 8
+	bufferBytes       = 16 << 10
 )
 
 // logFile reads a .log file like Kafka's FileRecords: it follows the length of each entry and stops at the first
@@ -27,6 +30,9 @@ type logFile struct {
 	file   *os.File
 	size   int64
 	walked map[int64]walk // cached results of entriesFrom, by start position
+
+	buffer    []byte // the bytes from bufferPos on
+	bufferPos int64
 }
 
 type walk struct {
@@ -68,6 +74,18 @@ func (l *logFile) sliceEnd(pos, n int64) (int64, error) {
 	return pos + n, nil
 }
 
+// readAt reads up to bufferBytes through the buffer, so that small entries share a system call.
+func (l *logFile) readAt(p []byte, pos int64) (int, error) {
+	if pos < l.bufferPos || pos+int64(len(p)) > l.bufferPos+int64(len(l.buffer)) {
+		buffer := slices.Grow(l.buffer[:0], bufferBytes)[:bufferBytes]
+		n, err := l.file.ReadAt(buffer, pos)
+		if l.buffer, l.bufferPos = buffer[:n], pos; n < len(p) {
+			return copy(p, l.buffer), err
+		}
+	}
+	return copy(p, l.buffer[pos-l.bufferPos:]), nil
+}
+
 // logEntry is one entry of a log: a batch, or a message in format v0 or v1.
 type logEntry struct {
 	pos  int64
@@ -80,7 +98,7 @@ func (l *logFile) next(pos, end int64) (entry logEntry, ok bool, err error) {
 		return entry, false, nil
 	}
 	var buf [record.HeaderSize]byte
-	n, err := l.file.ReadAt(buf[:min(record.HeaderSize, end-pos)], pos)
+	n, err := l.readAt(buf[:min(record.HeaderSize, end-pos)], pos)
 	if err != nil && !errors.Is(err, io.EOF) || n < magicEnd {
 		return entry, false, cli.Fail("java.io.EOFException", "Failed to read `log header` from file channel `%s`", l.name)
 	}
@@ -105,7 +123,11 @@ func (l *logFile) bytes(e logEntry, buf []byte) ([]byte, error) {
 		buf = make([]byte, e.head.SizeBytes)
 	}
 	buf = buf[:e.head.SizeBytes]
-	if _, err := l.file.ReadAt(buf, e.pos); err != nil {
+	read := l.readAt
+	if len(buf) > bufferBytes {
+		read = l.file.ReadAt
+	}
+	if _, err := read(buf, e.pos); err != nil {
 		return nil, fmt.Errorf("read %s at %d: %w", l.name, e.pos, err)
 	}
 	return buf, nil
@@ -113,14 +135,10 @@ func (l *logFile) bytes(e logEntry, buf []byte) ([]byte, error) {
 
 // entriesFrom lists the entries from pos to the end of the file. It caches its results.
 func (l *logFile) entriesFrom(pos int64) ([]logEntry, error) {
-	for start, w := range l.walked {
-		if pos < start {
-			continue
-		}
-		for i, e := range w.entries {
-			if e.pos == pos {
-				return w.entries[i:], w.err
-			}
+	byPos := func(e logEntry, pos int64) int { return cmp.Compare(e.pos, pos) }
+	for _, w := range l.walked {
+		if i, found := slices.BinarySearchFunc(w.entries, pos, byPos); found {
+			return w.entries[i:], w.err
 		}
 	}
 	end, err := l.sliceEnd(pos, math.MaxInt32)
