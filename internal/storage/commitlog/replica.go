@@ -62,15 +62,16 @@ func (l *Log) checkpointGap(end int64) error {
 	return nil
 }
 
-// nextPiece returns the batches for one write. It ends at a marker, whose entry in the transaction index must not
-// depend on later batches.
+// nextPiece returns the batches for one write. It ends at an abort marker, whose entry in the transaction index must
+// not depend on later batches.
 func nextPiece(batches []byte, singly bool) []byte {
 	for rest := batches; ; {
-		h, _, more, err := record.NextEntry(rest)
+		h, batch, more, err := record.NextEntry(rest)
 		if err != nil {
 			return batches
 		}
-		if rest = more; singly || h.IsControl() {
+		aborts, _ := segment.IsAbort(h, func() ([]byte, error) { return batch, nil }) // only loading can fail
+		if rest = more; singly || aborts {
 			return batches[:len(batches)-len(rest)]
 		}
 	}

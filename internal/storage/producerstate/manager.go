@@ -236,7 +236,12 @@ func (m *Manager) CompleteTxn(c CompletedTxn) error {
 		return &UnknownTxnError{Txn: c, Topic: m.o.Topic, Partition: m.o.Partition}
 	}
 	t := m.ongoing[i]
-	m.ongoing = slices.Delete(m.ongoing, i, i+1)
+	if i < len(m.ongoing)/2 { // one append of a follower can end thousands of transactions, the oldest first
+		copy(m.ongoing[1:], m.ongoing[:i])
+		m.ongoing = m.ongoing[1:]
+	} else {
+		m.ongoing = slices.Delete(m.ongoing, i, i+1)
+	}
 	t.lastOffset = c.LastOffset
 	m.unreplicated.put(t)
 	return nil
