@@ -64,6 +64,9 @@ func (p *Partition) fail(err error) error {
 type ReadError struct {
 	Offset int64
 	Err    error
+	// SizeErr says why [Partition.ReadAll] could not confirm a possible gap by the size of the log. It is nil if the
+	// leader gives this user no size.
+	SizeErr error
 }
 
 func (e *ReadError) Error() string { return fmt.Sprintf("cannot read offset %d: %v", e.Offset, e.Err) }
@@ -96,7 +99,10 @@ func (p *Partition) readOrOmit(q query, emit func([]byte) error) error {
 func (p *Partition) ReadAll(q scan.Query, emit func(batches []byte) error) error {
 	err := p.read(query{Query: q}, emit, (*omission).asError)
 	failed, ok := errors.AsType[*ReadError](err)
-	if !ok || !errors.Is(err, ErrPossibleGap) || !p.sessionWith(q.Usage).sizeConfirmsGap(failed.Offset) {
+	if !ok || !errors.Is(err, ErrPossibleGap) {
+		return err
+	}
+	if ok, failed.SizeErr = p.sessionWith(q.Usage).checkGapBySize(failed.Offset); !ok {
 		return err
 	}
 	p.reportTrailingGap(failed.Offset, p.endFor(q))
@@ -140,7 +146,7 @@ func (p *Partition) read(q query, emit func([]byte) error, omit func(*omission) 
 			}
 			if r.omission != nil {
 				if err := omit(r.omission); err != nil {
-					return &ReadError{done, err}
+					return &ReadError{Offset: done, Err: err}
 				}
 			}
 			q.Progress(min(r.next, q.To) - min(done, q.To))

@@ -54,7 +54,7 @@ func (p *Partition) newStream(q query, allowance int64) *stream {
 
 func (s *stream) run() {
 	if err := s.searchAndContinue(); err != nil {
-		s.err = &ReadError{s.next, err}
+		s.err = &ReadError{Offset: s.next, Err: err}
 	}
 	s.flush()
 	if s.ctx.Err() != nil { // results may have been dropped

@@ -3,6 +3,7 @@ package clusterlog
 import (
 	"cmp"
 	"errors"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -33,14 +34,24 @@ func (s session) confirmsGap(r route, q fetchQuery) bool {
 	return true
 }
 
+// checkGapBySize tries to confirm a possible gap from an offset on. For the error, see [ReadError.SizeErr].
+func (s session) checkGapBySize(from int64) (confirmed bool, _ error) {
+	switch leader, size, err := s.localSize(); {
+	case err != nil && !errors.Is(err, errUnsupported):
+		return false, fmt.Errorf("cannot get the size of %v: %w", s.name, err)
+	case size <= 0: // a broker without disks may report 0 for any log
+		return false, nil
+	case !s.sizeConfirmsGap(from, leader, size):
+		return false, fmt.Errorf("the size of %v does not confirm a gap, so either records are missing, or its first "+
+			"segment still holds records that DeleteRecords has removed", s.name)
+	}
+	return true, nil
+}
+
 // sizeConfirmsGap reports whether the batches before an offset account for every byte of the leader's local log, which
 // leaves no room for a later one. It works without FindRanges, but reads the whole local log. The result is also false
 // if the first segment still holds batches below the log start offset, because no fetch returns them.
-func (s session) sizeConfirmsGap(from int64) bool {
-	leader, size, _ := s.localSize()
-	if size <= 0 { // a broker without disks may report 0 for any log
-		return false
-	}
+func (s session) sizeConfirmsGap(from int64, leader route, size int64) bool {
 	start, err := s.listOffset(earliestLocal)
 	if errors.Is(err, errUnsupported) {
 		start, err = s.listOffset(earliest)
@@ -60,15 +71,6 @@ func (s session) sizeConfirmsGap(from int64) bool {
 	}, (*omission).asError)
 	leaderAfter, sizeAfter, _ := s.localSize()
 	return err == nil && counted == size && sizeAfter == size && leaderAfter == leader
-}
-
-// HasSize reports whether the leader gives this user a size against which a possible gap can be checked.
-func (p *Partition) HasSize() (bool, error) {
-	_, size, err := p.newSession().localSize()
-	if errors.Is(err, errUnsupported) {
-		return false, nil
-	}
-	return size > 0, err
 }
 
 // localSize returns the leader and the bytes of its local segments. The size is 0 if it is unknown, as it is to a user

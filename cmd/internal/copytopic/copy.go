@@ -36,7 +36,8 @@ type partition struct {
 	end     int64       // end offset in the source, exclusive
 	skipped offsetRange // offsets skipped by --start-offsets
 
-	unconfirmed bool // the remaining offsets may be an offset gap
+	unconfirmed bool  // the remaining offsets may be an offset gap
+	sizeErr     error // why the size of the log did not confirm that gap
 }
 
 func (p *partition) remaining() offsetRange { return offsetRange{p.Next, p.end} }
@@ -58,7 +59,7 @@ func (w *writer) copyPartition(ctx context.Context, p *partition, end int64) err
 	err := w.copyUpTo(ctx, p, end, w.batchBytes)
 	failed, ok := errors.AsType[*fetchError](err)
 	if ok && failed.topic != w.target && errors.Is(failed, clusterlog.ErrPossibleGap) {
-		p.Next, p.unconfirmed, err = max(p.Next, failed.offset), true, nil
+		p.Next, p.unconfirmed, p.sizeErr, err = max(p.Next, failed.offset), true, failed.sizeErr, nil
 	}
 	if err != nil || p.Records == 0 {
 		return err

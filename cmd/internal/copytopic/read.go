@@ -73,14 +73,15 @@ func (s clusterSource) Read(q scan.Query, emit func(batches []byte) error) error
 	if err = failed.Err; errors.Is(err, clusterlog.ErrTimeout) {
 		err = fmt.Errorf("no progress for %s (--timeout): %w", s.topic.timeout, err)
 	}
-	return &fetchError{s.topic, failed.Offset, err}
+	return &fetchError{s.topic, failed.Offset, err, failed.SizeErr}
 }
 
 // fetchError ends a read of the source or the target, after all batches before the offset.
 type fetchError struct {
-	topic  *topic
-	offset int64
-	err    error
+	topic   *topic
+	offset  int64
+	err     error
+	sizeErr error // see clusterlog.ReadError
 }
 
 func (e *fetchError) Error() string { return fmt.Sprintf("fetch offset %d: %v", e.offset, e.err) }

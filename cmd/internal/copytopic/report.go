@@ -98,9 +98,9 @@ func (c *copier) advise(failed *partition, err error) {
 // acceptGaps reports whether a copy succeeds although it has unconfirmed offsets, and prints what to do about them.
 func (c *copier) acceptGaps(first *partition) bool {
 	accepted := false
-	switch err := c.checkSizesAreUnknown(); {
-	case err != nil:
-		c.env.Advise("the copy may be incomplete: %v", err)
+	switch i := slices.IndexFunc(c.partitions, func(p *partition) bool { return p.sizeErr != nil }); {
+	case i >= 0:
+		c.env.Advise("the copy may be incomplete: %v", c.partitions[i].sizeErr)
 	case c.logs[first.id].IsCompacted():
 		accepted = true
 		c.env.Advise("topic %s is compacted, so the unconfirmed offsets are probably an offset gap", c.topic)
@@ -120,22 +120,6 @@ func (c *copier) acceptGaps(first *partition) bool {
 			strings.Join(ends, ","))
 	}
 	return accepted
-}
-
-// checkSizesAreUnknown fails if a partition has unconfirmed offsets although its size should have confirmed a gap.
-func (c *copier) checkSizesAreUnknown() error {
-	for _, p := range c.partitions {
-		if !p.unconfirmed {
-			continue
-		}
-		if known, err := c.logs[p.id].HasSize(); err != nil {
-			return fmt.Errorf("cannot get the size of %s-%d: %w", c.topic, p.id, err)
-		} else if known {
-			return fmt.Errorf("the size of %s-%d does not confirm a gap, so either records are missing, or its first "+
-				"segment still holds records that DeleteRecords has removed", c.topic, p.id)
-		}
-	}
-	return nil
 }
 
 func (c *copier) adviseResuming(failed *partition, err error) {
