@@ -97,7 +97,7 @@ var diskReaders = map[string]diskReader{
 	},
 	"size of a fetch": func(n *node, _ *commitlog.Log) (any, error) {
 		size, err := n.p.ReadableBytes(ReadRequest{Offset: 37, Replica: Consumer, LeaderEpoch: NoEpoch,
-			LastFetchedEpoch: NoEpoch, MaxBytes: 100}, true)
+			LastFetchedEpoch: NoEpoch, MaxBytes: 100}, ExactSize, new(commitlog.SizeCache))
 		return size >= 100, err
 	},
 	"end of an epoch": func(n *node, _ *commitlog.Log) (any, error) { return n.p.EpochEnd(NoEpoch, 0) },
@@ -287,14 +287,16 @@ func TestTruncationChecksItsSegmentBeforeItLocks(t *testing.T) {
 
 func TestAppendDoesNotWaitForTheReadOfAParkedFetch(t *testing.T) {
 	n, done := coldLeader(t), make(chan struct{})
-	ready := func(int) bool {
+	var sizes commitlog.SizeCache
+	enough := func(mode SizeMode) bool {
 		size, _ := n.p.ReadableBytes(ReadRequest{Offset: 39, Replica: 1, LeaderEpoch: NoEpoch, LastFetchedEpoch: NoEpoch,
-			MaxBytes: 1000}, true)
+			MaxBytes: 1000}, mode, &sizes)
 		return size > 100
 	}
 	if !n.duringRead(1, func() {
-		n.ParkWith(t.Context(), ParkOptions{Partitions: []*Partition{n.p}, Timeout: time.Hour, Ready: ready,
-			ReadsDisk: true, Done: func(bool) { close(done) }, Resume: func(fn func()) { fn() }})
+		n.ParkWith(t.Context(), ParkOptions{Partitions: []*Partition{n.p}, Timeout: time.Hour,
+			Ready: func(int) bool { return enough(MaxSize) }, Confirm: func() bool { return enough(ExactSize) },
+			Done: func(bool) { close(done) }, Resume: func(fn func()) { fn() }})
 	}, func() { n.write(1, 1) }) {
 		t.Fatal("the fetch did not read the disk")
 	}

@@ -3,7 +3,6 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"math"
 
 	"tidemark/internal/storage/commitlog"
 )
@@ -17,6 +16,7 @@ type ReadRequest struct {
 	LeaderEpoch      int32 // the caller's leader epoch; NoEpoch skips the check
 	LastFetchedEpoch int32 // leader epoch of the record before Offset; NoEpoch skips the check
 	MaxBytes         int
+	MaxOffsets       int64 // see commitlog.ReadOptions
 	MinOneBatch      bool
 	Isolation        commitlog.Isolation
 	// Replica is Consumer, or the id of a follower. A follower reads up to the log end, and Offset is its own log end.
@@ -85,7 +85,7 @@ func (p *Partition) Read(r ReadRequest) (ReadResult, error) {
 		}
 		slice.Release() // of an earlier attempt
 		slice, err = log.Read(r.Offset, commitlog.ReadOptions{
-			Pool: p.pool, Streams: p.streams, ReadAheadBytes: r.readAheadBytes(),
+			Pool: p.pool, Streams: p.streams, ReadAheadBytes: r.readAheadBytes(), MaxOffsets: r.MaxOffsets,
 			MaxBytes: r.MaxBytes, MinOneBatch: r.MinOneBatch, Isolation: r.Isolation, UpTo: plan.upTo})
 		if plan.result.Slice = slice; r.Replica >= 0 && slice.SizeBytes > 0 {
 			plan.result.Expiry = p.expiryBounds(log)
@@ -194,11 +194,21 @@ func movedToTier(log *commitlog.Log, r ReadRequest) bool {
 	return r.Replica >= 0 && log.Tiered() && r.Offset < log.LocalStartOffset() && r.Offset >= log.StartOffset()
 }
 
-// ReadableBytes returns how many bytes Read would return. If measure is false, it does no I/O, and a positive result
-// only means that there is data. A reader that has not reached the active segment always gets a large number.
+// SizeMode selects the precision of [Partition.ReadableBytes].
+type SizeMode int8
+
+// The modes. Only ExactSize may read the disk.
+const (
+	AnyData SizeMode = iota // the result is 1 if there is data; the cache may be nil
+	MaxSize                 // an upper bound, which is exact unless the reader's range is far from the log end
+	ExactSize
+)
+
+// ReadableBytes returns how many bytes Read would return, or a large number if the reader can already read to the end
+// of an inactive segment. A waiting fetch passes the same cache each time.
 //
 // Errors: those of Read, and an error if the caller's log has diverged. The caller should then respond at once.
-func (p *Partition) ReadableBytes(r ReadRequest, measure bool) (int64, error) {
+func (p *Partition) ReadableBytes(r ReadRequest, mode SizeMode, cache *commitlog.SizeCache) (int64, error) {
 	var size, upTo int64
 	err := p.readUnlocked(func() (*commitlog.Log, error) {
 		size = 0
@@ -215,19 +225,16 @@ func (p *Partition) ReadableBytes(r ReadRequest, measure bool) (int64, error) {
 			return nil, &commitlog.OffsetOutOfRangeError{Requested: r.Offset, Start: log.StartOffset(), End: log.EndOffset()}
 		case d != nil:
 			return nil, errDiverging
-		case r.Offset >= upTo:
-		case !measure:
-			size = 1
-		case r.Offset < log.ActiveBaseOffset():
-			size = math.MaxInt32
-		default:
+		case mode == ExactSize:
 			return log, nil
+		case mode == MaxSize:
+			size, _ = log.EstimateBytes(cache, r.Offset, upTo, r.MaxBytes)
+		case r.Offset < upTo:
+			size = 1
 		}
 		return nil, nil
-	}, func(log *commitlog.Log) error {
-		slice, err := log.Read(r.Offset, commitlog.ReadOptions{MaxBytes: r.MaxBytes, UpTo: upTo, SizeOnly: true})
-		size = int64(slice.SizeBytes)
-		slice.Release()
+	}, func(log *commitlog.Log) (err error) {
+		size, err = log.MeasureBytes(cache, r.Offset, upTo, r.MaxBytes)
 		return err
 	})
 	return size, p.retriableIfRepairable(err)

@@ -47,8 +47,8 @@ func TestEachReaderStopsAtItsBound(t *testing.T) {
 		}
 		for r.MaxBytes = 1000; r.Offset <= end; r.Offset++ {
 			result, readErr := l.p.Read(r)
-			size, sizeErr := l.p.ReadableBytes(r, true)
-			some, someErr := l.p.ReadableBytes(r, false)
+			size, sizeErr := l.p.ReadableBytes(r, ExactSize, new(commitlog.SizeCache))
+			some, someErr := l.p.ReadableBytes(r, AnyData, nil)
 			w.must(errors.Join(readErr, sizeErr, someErr))
 			want := (end - r.Offset) * int64(len(batch))
 			if int64(result.Slice.SizeBytes) != want || size != want || (some > 0) != (want > 0) {
@@ -80,7 +80,7 @@ func TestLogStartOffsetStaysBelowTheHighWatermark(t *testing.T) {
 		t.Errorf("the log starts at %d (%v), want 2", start, err)
 	}
 	for _, r := range []ReadRequest{fetchAt(1, 1), fetchAt(1, 5), {Offset: 4, LeaderEpoch: 1, LastFetchedEpoch: 0}} {
-		if _, err := l.p.ReadableBytes(r, false); err == nil {
+		if _, err := l.p.ReadableBytes(r, AnyData, nil); err == nil {
 			t.Errorf("%+v would wait, although it cannot succeed", r)
 		}
 	}
@@ -99,7 +99,7 @@ func TestOnlyAnOnlineLeaderServesRequests(t *testing.T) {
 		w.publish()
 		errs := map[string]error{"Read": n.readError(fetchAt(2, 0)), "RaiseStart": p.RaiseStart(NoEpoch, 0)}
 		_, _, errs["Append"] = n.produce(1, record.DefaultBuilderOptions())
-		_, errs["Readable"] = p.ReadableBytes(fetchAt(2, 0), false)
+		_, errs["Readable"] = p.ReadableBytes(fetchAt(2, 0), AnyData, nil)
 		_, errs["ReadRemote"] = p.ReadRemote(t.Context(), fetchAt(Consumer, 0), nil)
 		_, errs["ListOffset"] = p.ListOffset(OffsetQuery{LeaderEpoch: NoEpoch})
 		_, errs["ListOffsetRemote"] = p.ListOffsetRemote(t.Context(), OffsetQuery{LeaderEpoch: NoEpoch})

@@ -41,7 +41,7 @@ func (p *Partition) unwatch(w anyWatcher) {
 func (p *Partition) notify() {
 	p.watchMu.Lock()
 	clean := p.takeClean()
-	woken := make([]anyWatcher, 0, len(p.watchers))
+	woken := make([]anyWatcher, 0, 16) // a constant capacity keeps it on the stack
 	for w := range p.watchers {
 		woken = append(woken, w)
 	}
@@ -87,8 +87,9 @@ type ParkOptions struct {
 	Timeout    time.Duration
 	Ready      ReadyFunc
 	Done       func(expired bool)
-	// ReadsDisk means that Ready may read the disk. It then never runs on the goroutine that made a change.
-	ReadsDisk bool
+	// Confirm, if set, decides whenever Ready has returned true. It may read the disk, because a goroutine that has made
+	// a change neither runs it nor waits for it.
+	Confirm func() bool
 	// Resume chooses the goroutine for Done. It must not block.
 	Resume func(fn func())
 	// Join is set for a fetch that also waits for the idle partitions of its session. When some of them change, it is
@@ -104,7 +105,7 @@ type parkedOp struct {
 	onWake func()
 	ending *atomic.Bool // set by Manager.EndWaits
 
-	mu       locks.Mutex     // serializes Ready and Join; guards the remaining fields
+	mu       locks.Mutex     // serializes Ready, Confirm and Join; guards the remaining fields
 	watches  [][]parkedWatch // one slice for each call of add, because the partitions point into them
 	watching int
 	finished bool
@@ -141,9 +142,9 @@ func (m *Manager) ParkWith(ctx context.Context, w ParkOptions) ParkedHandle {
 	op := &parkedOp{ParkOptions: w, onWake: m.woken, ending: &m.ending}
 	op.mu.Lock()
 	defer op.mu.Unlock()
-	isReady := op.add(w.Partitions)
+	isReady := op.add(w.Partitions) && op.confirmed()
 	if !isReady && w.Join != nil {
-		isReady = !w.Round.setWaiter(op) || op.add(w.Join())
+		isReady = !w.Round.setWaiter(op) || op.add(w.Join()) && op.confirmed()
 	}
 	if op.tryFinish(isReady) {
 		return ParkedHandle{op}
@@ -157,52 +158,75 @@ func (m *Manager) ParkWith(ctx context.Context, w ParkOptions) ParkedHandle {
 	return ParkedHandle{op}
 }
 
-// add watches more partitions, until one of them makes the operation ready. The caller holds mu.
+// add watches more partitions, until one of them is certain to end the operation. The caller holds mu.
 func (op *parkedOp) add(partitions []*Partition) (ready bool) {
 	watches := make([]parkedWatch, 0, len(partitions))
-	for i := 0; i < len(partitions) && !ready; i++ {
+	for i := 0; i < len(partitions) && (!ready || op.Confirm != nil); i++ {
 		watches = append(watches, parkedWatch{op: op, partition: partitions[i], index: op.watching})
 		partitions[i].watch(&watches[i])
-		ready = op.Ready(op.watching)
+		ready = op.Ready(op.watching) || ready
 		op.watching++
 	}
 	op.watches = append(op.watches, watches)
 	return ready
 }
 
+func (op *parkedOp) confirmed() bool { return op.Confirm == nil || op.Confirm() }
+
 func (w *parkedWatch) moved() {
-	w.op.onWake()
-	if !w.op.ReadsDisk {
-		w.check()
+	op := w.op
+	if op.onWake(); op.lockUnlessReading() {
+		op.checkAndUnlock(w.ready)
 	} else if w.queued.CompareAndSwap(false, true) {
-		go w.check()
+		go func() {
+			op.mu.Lock()
+			w.queued.Store(false)
+			op.checkAndUnlock(w.ready)
+		}()
 	}
 }
 
-func (w *parkedWatch) check() {
-	op := w.op
-	op.mu.Lock()
-	defer op.mu.Unlock()
-	w.queued.Store(false)
-	if !op.finished {
-		op.tryFinish(op.Ready(w.index))
-	}
-}
+func (w *parkedWatch) ready() bool { return w.op.Ready(w.index) }
 
 func (op *parkedOp) entryDirtied() {
-	op.onWake()
-	if op.ReadsDisk {
-		go op.join()
+	if op.onWake(); op.lockUnlessReading() {
+		op.checkAndUnlock(op.join)
+		return
+	}
+	go func() {
+		op.mu.Lock()
+		op.checkAndUnlock(op.join)
+	}()
+}
+
+func (op *parkedOp) join() (ready bool) { return op.add(op.Join()) }
+
+// lockUnlessReading takes mu, or returns false if its holder may be reading the disk.
+func (op *parkedOp) lockUnlessReading() bool {
+	if op.Confirm != nil {
+		return op.mu.TryLock()
+	}
+	op.mu.Lock()
+	return true
+}
+
+func (op *parkedOp) checkAndUnlock(check func() (ready bool)) {
+	defer op.mu.Unlock()
+	if op.finished {
+		return
+	}
+	if ready := check(); ready && op.Confirm != nil {
+		go op.confirm()
 	} else {
-		op.join()
+		op.tryFinish(ready)
 	}
 }
 
-func (op *parkedOp) join() {
+func (op *parkedOp) confirm() {
 	op.mu.Lock()
 	defer op.mu.Unlock()
 	if !op.finished {
-		op.tryFinish(op.add(op.Join()))
+		op.tryFinish(op.Confirm())
 	}
 }
 

@@ -42,6 +42,8 @@ type fetchPartition struct {
 	truncated bool        // the first message exceeds the size limit of a fetch before v3
 	readable  int64       // bytes available when the waiting fetch last checked
 	remote    *remotePart // set once a read finds that its records are remote
+
+	sizes *commitlog.SizeCache // nil until the fetch waits for more than one byte
 }
 
 // fetchState is the state of one fetch request.
@@ -54,7 +56,7 @@ type fetchState struct {
 	slices  []commitlog.Slice
 	waited  bool
 	clockMs int64 // see protocol.FetchResponse.ClockMs
-	// readable is the total of fetchPartition.readable for all partitions.
+	// readable is the total of fetchPartition.readable for all partitions, or more if the wait must end.
 	readable int64
 	// inMemory is the size of the records that the response holds in memory: remote ones, and those converted for a
 	// client before v4.

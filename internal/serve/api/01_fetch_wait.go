@@ -2,10 +2,12 @@ package api
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
 	"tidemark/internal/cluster/replica"
+	"tidemark/internal/storage/commitlog"
 )
 
 // parkFetch waits for enough data, an error or the timeout. done must eventually call readAgain.
@@ -19,8 +21,10 @@ func (a *API) parkFetch(f *fetchState, wait time.Duration, done func(expired boo
 	f.unread = slices.Clone(f.wanted[len(partitions):])
 	f.wanted = f.wanted[:len(partitions)]
 	f.waited, f.eager = true, f.c.replicates && f.session.Incremental && a.Replicas.RackAware()
-	w := replica.ParkOptions{Partitions: partitions, Timeout: wait, Ready: f.ready, Done: done, Resume: f.c.request.Resume,
-		ReadsDisk: f.measures()}
+	w := replica.ParkOptions{Partitions: partitions, Timeout: wait, Ready: f.ready, Done: done, Resume: f.c.request.Resume}
+	if f.measures() {
+		w.Confirm = f.confirm
+	}
 	if f.session.Incremental {
 		w.Round, w.Join = f.session.Round, f.session.AddDirty
 	}
@@ -43,18 +47,37 @@ func (a *API) readAgain(f *fetchState) {
 // measures reports whether the fetch needs the size of the new data, and not only whether there is any.
 func (f *fetchState) measures() bool { return f.request.MinBytes > 1 }
 
-// ready rechecks partition i, and reports whether the parked fetch has enough data. i also indexes f.wanted, which
-// excludes the unreadable partitions during the wait.
+// ready rechecks partition i, and reports whether the parked fetch may have enough data. i also indexes f.wanted,
+// which excludes the unreadable partitions during the wait.
 func (f *fetchState) ready(i int) bool {
 	w := &f.wanted[i]
-	n, err := w.Replica.ReadableBytes(f.readRequest(w), f.measures())
-	if err != nil || f.eager && w.Replica.HighWatermark() != w.SentHighWatermark {
-		return true
+	mode := replica.AnyData
+	if f.measures() {
+		if mode = replica.MaxSize; w.sizes == nil {
+			w.sizes = new(commitlog.SizeCache)
+		}
 	}
-	if w.remote != nil { // remote records do not count, because a local read cannot return them
-		n = 0
-	}
-	f.readable += n - w.readable
-	w.readable = n
+	f.updateReadable(w, mode)
 	return f.readable >= int64(f.request.MinBytes)
+}
+
+// confirm replaces the upper bounds of ready with exact sizes, and reports whether they are still enough.
+func (f *fetchState) confirm() bool {
+	for i := range f.wanted {
+		if w := &f.wanted[i]; w.readable > 0 {
+			f.updateReadable(w, replica.ExactSize)
+		}
+	}
+	return f.readable >= int64(f.request.MinBytes)
+}
+
+func (f *fetchState) updateReadable(w *fetchPartition, mode replica.SizeMode) {
+	n, err := w.Replica.ReadableBytes(f.readRequest(w), mode, w.sizes)
+	switch {
+	case err != nil || f.eager && w.Replica.HighWatermark() != w.SentHighWatermark:
+		f.readable += math.MaxInt32 // exceeds any minimum, even if the error passes
+	case w.remote == nil: // remote records do not count, because a local read cannot return them
+		f.readable += n - w.readable
+		w.readable = n
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/readpool"
 	"tidemark/internal/storage/segment"
@@ -30,6 +31,9 @@ type ReadOptions struct {
 	// UpTo is the first offset that the reader may not see: the high watermark, last stable offset or log end offset.
 	// The data ends before the first batch that reaches it.
 	UpTo int64
+	// MaxOffsets, if positive, lets the data end with the batch that completes so many offsets. It saves verifying
+	// batches that the caller would not use.
+	MaxOffsets int64
 	// With ReadCommitted, the read also collects the aborted transactions. The caller must still set UpTo.
 	Isolation Isolation
 	// SizeOnly skips the verification, for a caller that does not use the bytes.
@@ -167,6 +171,18 @@ type readPart struct {
 	verified segment.VerifiedRange
 }
 
+// limitOffsets applies [ReadOptions.MaxOffsets] to a read at offset. end is the length of s.
+func (p *readPart) limitOffsets(s *segment.Segment, offset, maxOffsets, end int64) error {
+	if maxOffsets <= 0 || s.Fresh(p.first.Pos) {
+		return nil
+	}
+	last, found, err := s.Find(max(offset, p.first.BaseOffset)+maxOffsets-1, end)
+	if found && last.Pos >= p.first.Pos {
+		p.size = min(p.size, last.Pos+last.SizeBytes-p.first.Pos)
+	}
+	return batchlog.IgnoreCorruption(err) // the verification ends before it
+}
+
 // fill gives a Slice the content of the part. Unless that is in memory, the Slice takes over the reference on s.
 func (p *readPart) fill(out *Slice, s *segment.Segment, o ReadOptions) (err error) {
 	switch {
@@ -211,6 +227,9 @@ func (v *logView) findIn(i int, offset, upTo, end int64, o ReadOptions, load fun
 		}
 		if s.Crowded() {
 			part.size = min(part.size, max(maxCopyBytes, at.SizeBytes)) // copyOut returns no more
+		}
+		if err := part.limitOffsets(s, offset, o.MaxOffsets, end); err != nil {
+			return readPart{}, err
 		}
 		load(part)
 		part.verified, err = s.Read(at, at.Pos+part.size, end, v.nextOffset(i))

@@ -27,14 +27,19 @@ func (r recentBatches) find(offset int64) (Location, bool) {
 	return Location{}, false
 }
 
-// findRecent is Find without I/O. It returns only fresh batches, because any other header must be checked on disk.
-func (s *Segment) findRecent(offset, end int64) (Location, bool) {
+// Recent returns the batch that holds offset, if it is among the last ones of an active segment. It does no I/O.
+func (s *Segment) Recent(offset int64) (Location, bool) {
 	t := s.tail.Load()
 	if t == nil || s.Corrupt() {
 		return Location{}, false
 	}
 	t.mu.Lock()
-	at, ok := t.recent.find(offset)
-	t.mu.Unlock()
+	defer t.mu.Unlock()
+	return t.recent.find(offset)
+}
+
+// findRecent is Find without I/O. It returns only fresh batches, because any other header must be checked on disk.
+func (s *Segment) findRecent(offset, end int64) (Location, bool) {
+	at, ok := s.Recent(offset)
 	return at, ok && at.Pos+at.SizeBytes <= end && s.Fresh(at.Pos)
 }

@@ -54,6 +54,7 @@ type PartitionResult struct {
 	shared  *partition
 	open    bool // the partition could deliver records at the last attempt
 	existed bool
+	sizes   commitlog.SizeCache
 }
 
 // SizeBytes returns the size of the batches.
@@ -126,13 +127,15 @@ func (f *Fetch) findParts() (readable bool) {
 // attempt acquires records if there are enough, or if this is the last attempt. It reports whether the fetch is over.
 // The caller holds mu.
 func (f *Fetch) attempt(last bool) bool {
-	open, bytes, urgent := f.available(0)
+	open, bytes, urgent := f.available(0, replica.AnyData)
 	if open == 0 {
 		return last || urgent
 	}
 	each := f.MaxBytes / open
 	if f.MinBytes > 1 && bytes > 0 && !last {
-		_, bytes, _ = f.available(max(each, 1))
+		if _, bytes, _ = f.available(max(each, 1), replica.MaxSize); bytes >= int64(f.MinBytes) {
+			_, bytes, _ = f.available(max(each, 1), replica.ExactSize)
+		}
 	}
 	if !last && !urgent && bytes < int64(f.MinBytes) {
 		return false
@@ -160,7 +163,7 @@ func (f *Fetch) attempt(last bool) bool {
 // available counts the partitions that can deliver records, and sums their readable bytes. urgent is set if an error
 // must be returned to the member now. A failure to load the share state is not urgent, because the member would retry
 // in a tight loop.
-func (f *Fetch) available(maxBytes int) (open int, bytes int64, urgent bool) {
+func (f *Fetch) available(maxBytes int, mode replica.SizeMode) (open int, bytes int64, urgent bool) {
 	for i := range f.parts {
 		part := &f.parts[i]
 		if part.shared == nil {
@@ -168,7 +171,7 @@ func (f *Fetch) available(maxBytes int) (open int, bytes int64, urgent bool) {
 		}
 		var n int64
 		var err error
-		if part.open, n, err = part.shared.offer(f, maxBytes); part.open {
+		if part.open, n, err = part.shared.offer(f, maxBytes, mode, &part.sizes); part.open {
 			open++
 		} else {
 			part.Err = err

@@ -260,7 +260,7 @@ func (p *partition) serve() {
 		exhausted := false
 		for _, f := range queue {
 			if !exhausted {
-				_, bytes, err := p.offer(f, 0)
+				_, bytes, err := p.offer(f, 0, replica.AnyData, nil)
 				exhausted = bytes == 0 && err == nil
 			}
 			if !exhausted || f.MinBytes <= 0 { // without MinBytes, a fetch can complete with no records

@@ -49,14 +49,14 @@ func (p *partition) position(f *Fetch) (offset, end int64, open bool, err error)
 	return offset, p.machine.End(), open, nil
 }
 
-// offer reports whether the share partition can deliver records, and how many bytes are readable, up to maxBytes. If
-// maxBytes is 0, the byte count only indicates whether there are any.
-func (p *partition) offer(f *Fetch, maxBytes int) (open bool, bytes int64, err error) {
+// offer reports whether the share partition can deliver records, and how many bytes are readable, up to maxBytes.
+func (p *partition) offer(f *Fetch, maxBytes int, mode replica.SizeMode, sizes *commitlog.SizeCache,
+) (open bool, bytes int64, err error) {
 	offset, _, open, err := p.position(f)
 	if !open {
 		return false, 0, err
 	}
-	bytes, err = p.log.ReadableBytes(f.readRequest(offset, maxBytes), maxBytes > 0)
+	bytes, err = p.log.ReadableBytes(f.readRequest(offset, maxBytes), mode, sizes)
 	if outside := outOfRange(err); outside != nil && offset > outside.End {
 		return true, 0, nil // wait until the log reaches offset
 	}
@@ -87,10 +87,11 @@ func (p *partition) acquire(f *Fetch, out *PartitionResult, d share.AcquireReque
 			return false
 		}
 		read := logRead{request: f.readRequest(offset, maxBytes), batches: s}
-		read.request.MinOneBatch = minOneBatch
+		maxRecords := min(d.MaxRecords, shareConfig(&f.Config).MaxInFlight)
+		read.request.MinOneBatch, read.request.MaxOffsets = minOneBatch, max(end-offset, 0)+maxRecords
 		if read.ReadResult, read.err = p.log.Read(read.request); read.Slice.SizeBytes > 0 {
 			s.begin(read.Slice.File, read.Slice.Pos, read.Slice.SizeBytes, read.Slice.AbortedTxns)
-			s.scan(end, min(d.MaxRecords, shareConfig(&f.Config).MaxInFlight))
+			s.scan(end, maxRecords)
 		}
 		found, outdated := p.acquireFrom(&read, f, out, d)
 		if read.Slice.Release(); !outdated {
