@@ -1,0 +1,36 @@
+"""Records the batches of TestCostPerBatch with librdkafka. Usage: record.py ADDRESS LOG_DIR, with an empty broker."""
+
+import gzip
+import pathlib
+import random
+import sys
+
+from confluent_kafka import Producer
+
+address, log_dir = sys.argv[1:]
+random.seed(1)
+
+
+def record(topic, batches, records, value_bytes, config):
+    transactional = "transactional.id" in config
+    producer = Producer({"bootstrap.servers": address, "enable.idempotence": True, "linger.ms": 1000, **config})
+    producer.list_topics(topic)
+    if transactional:
+        producer.init_transactions()
+    for _ in range(batches):
+        if transactional:
+            producer.begin_transaction()
+        for _ in range(records):
+            producer.produce(topic, b"v" * value_bytes, str(random.randrange(batches * records)), partition=0)
+        producer.flush()
+        if transactional:
+            producer.commit_transaction()
+    log = pathlib.Path(log_dir, f"{topic}-0", f"{0:020}.log").read_bytes()
+    pathlib.Path(__file__).with_name(f"{topic}.log.gz").write_bytes(gzip.compress(log, mtime=0))
+
+
+record("tiny", 4000, 1, 100, {})
+record("tiny-lz4", 2000, 2, 100, {"compression.type": "lz4"})
+record("transactions", 1000, 1, 100, {"transactional.id": "t"})
+record("full", 100, 16, 1000, {})
+record("large", 8, 90, 10000, {})
