@@ -11,8 +11,9 @@ import (
 type SizeCache struct {
 	start rangeStart // the other fields are valid while this stays the same
 	pos   int64      // the position of start, or -1
-	upTo  int64      // the end offset of the last exact result
+	upTo  int64      // the end offset of the last result
 	bytes int64      // that result
+	exact bool       // otherwise bytes is an upper bound
 }
 
 type rangeStart struct {
@@ -41,16 +42,16 @@ func (c *SizeCache) estimate(v *logView, s *segment.Segment, from, upTo int64) (
 	case from >= upTo:
 		return 0, true
 	case upTo == c.upTo:
-		return c.bytes, true
+		return c.bytes, c.exact
 	case c.pos < 0 || s != v.active():
 		return math.MaxInt32, false
 	}
 	end := v.recentPos(s, upTo)
-	if end < 0 {
-		return v.endPos - c.pos, false
+	if c.exact = end >= 0; !c.exact {
+		end = v.endPos
 	}
 	c.upTo, c.bytes = upTo, end-c.pos
-	return c.bytes, true
+	return c.bytes, c.exact
 }
 
 // MeasureBytes is like [Reader.EstimateBytes], but searches the log if the estimate is not exact. Its errors are those
@@ -65,7 +66,7 @@ func (r *Reader) MeasureBytes(c *SizeCache, from, upTo int64, maxBytes int) (int
 		return 0, err
 	}
 	defer s.Release()
-	if c.upTo, c.bytes = upTo, int64(s.SizeBytes); c.bytes > 0 {
+	if c.upTo, c.bytes, c.exact = upTo, int64(s.SizeBytes), true; c.bytes > 0 {
 		c.pos = s.Pos
 	}
 	return min(c.bytes, bound), nil
