@@ -136,7 +136,7 @@ func TestProductionTables(t *testing.T) {
 	idle := rounds(80, 2000, 900, 100)
 	r := &clusterResults{Counted: 1, Tidemark: series{"light": idle, "tiny": idle, "single": idle, "steady": idle},
 		Kafka: series{"light": rounds(50, 50, 900, 408, 400), "tiny": rounds(10, 2000, 500, 400),
-			"single": rounds(50, 1000, 400)}}
+			"single": rounds(50, 800, 400)}}
 	text := r.tables() + r.notes()
 	for _, want := range []string{
 		"| `light` | 400 (400–400) | 100 (100–100) | **0.25** |",

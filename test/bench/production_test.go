@@ -35,11 +35,11 @@ const (
 var perfLoads = []perfLoad{
 	{"full", 1000, unthrottled, "--command-property linger.ms=100"},
 	{"tiny", 100, 2000, "--command-property linger.ms=0"},
-	{"single", 100, 2000, singleRecords},
-	{"transactions", 1000, 1000, "--command-property linger.ms=20 --transaction-duration-ms 100 " +
+	{"single", 100, 1000, singleRecords},
+	{"transactions", 1000, 500, "--command-property linger.ms=50 --transaction-duration-ms 100 " +
 		"--transactional-id " + securedTopic},
-	{"steady", 1000, 1000, "--command-property linger.ms=20"},
-	{"light", 100, 50, singleRecords},
+	{"steady", 1000, 500, "--command-property linger.ms=50"},
+	{"light", 100, 30, singleRecords},
 }
 
 // production is a run of the production benchmark.

@@ -28,7 +28,7 @@ var readmeRows = []readmeRow{
 		"µs", "production", "`full`", brokerColumns},
 	{"The same with one record per batch", "µs", "production", "`single`", brokerColumns},
 	{"The same with transactions", "µs", "production", "`transactions`", brokerColumns},
-	{"Produce latency of that cluster at 50 records/s, p99", "ms", "production", "`light`", []string{"p99, ms"}},
+	{"Mean produce latency of that cluster at 30 records/s", "ms", "production", "`light`", []string{"mean latency, ms"}},
 	{"Memory of the three nodes at full speed", "MiB", "production", "`full`", []string{"memory, MiB"}},
 	{"Timestamp lookup in 200 partitions on a [cold disk] (simulated: 20 ms per read, 64 at a time)",
 		"s", "slow-disk", "`partitions`", brokerColumns},
