@@ -39,6 +39,7 @@ var pageOf = map[string]string{
 	"remote-requests": "doc/reference/benchmarks-tiered-storage.md",
 	"remote-catalog":  "doc/reference/benchmarks-tiered-storage.md",
 	"remote-link":     "doc/reference/benchmarks-tiered-storage.md",
+	"remote-reset":    "doc/reference/benchmarks-tiered-storage.md",
 	"remote-memory":   "doc/reference/benchmarks-tiered-storage.md",
 }
 

@@ -68,6 +68,7 @@ func BenchmarkRemote(b *testing.B) {
 	parts := slices.DeleteFunc([]part{
 		{"remote requests", 5 * time.Minute, s.remoteRequests}, {"remote catalog", time.Minute, s.remoteCatalog},
 		{"remote link", time.Minute, s.remoteLink}, {"remote memory", time.Minute, s.remoteMemory},
+		{"remote reset", time.Minute, s.remoteReset},
 	}, func(p part) bool { return !s.wants(p.name) })
 	for _, p := range parts {
 		s.steps, s.planned = s.steps+1, s.planned+p.takes

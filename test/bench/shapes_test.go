@@ -54,6 +54,16 @@ var shapes = []shape{
 
 func late(_, _ int64, rng *rand.Rand) int64 { return -rng.Int64N(5 * minute) }
 
+// tiedAndLate imitates a busy partition. Of every four batches, the first is the newest, two have the same timestamps,
+// and the last is late.
+func tiedAndLate(i, n int64, _ *rand.Rand) int64 {
+	skew := (i-i%4)*hour/n - i*hour/n
+	if i%4 == 3 {
+		skew -= 5
+	}
+	return skew
+}
+
 // fastClock puts the first batch of each minute ten minutes ahead.
 func fastClock(i, n int64, _ *rand.Rand) int64 {
 	if i == 0 || i*60/n != (i-1)*60/n {

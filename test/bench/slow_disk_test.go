@@ -88,7 +88,7 @@ func BenchmarkSlowDisk(b *testing.B) {
 		s.report("slow-disk", s.results.table(slowDiskRows, kafkaColumn, migratedColumn, tidemarkColumn))
 	}()
 	kafka := kafkaWith(oracle.Get(b, oracle.Version), nil)
-	// The scrub's reads would count as those of requests, and would fill the page cache.
+	// The scrub's reads would count as those of requests.
 	tidemark := tidemarkAt("Tidemark", proc.Tidemark(b), map[string]string{"tidemark.scrub.interval.ms": "0"})
 	s.writeLogs(kafka)
 	if !*aloneFlag {
@@ -116,7 +116,7 @@ func (s *slowDisk) writeLogs(kafka contender) {
 		cases      []string // nil for all
 	}{
 		{"warm", shape{segmentBytes: 64 << 10}, 256 << 10 * shrink, 4, nil},
-		{"segments", shape{segmentBytes: 16 << 10}, 1600 << 10, 100, []string{"segments"}},
+		{"segments", shape{segmentBytes: 16 << 10, skew: tiedAndLate}, 1600 << 10, 100, []string{"segments"}},
 		{"steady", large, 1025 << 20, firstLookUps, []string{"steady-first", "steady-later"}},
 		{"bursty", bursty, 1025 << 20, firstLookUps, []string{"bursty-first", "bursty-later"}},
 		{"partitions", shape{records: fourKiB}, 1 << 20, 200, []string{"partitions"}},
