@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/storage/readpool"
 	"tidemark/vfs"
 )
 
@@ -114,16 +115,15 @@ func TestFileShared(t *testing.T) {
 	wg.Wait()
 }
 
-// truncatedFile loses its descriptor during a response, like the file of a log that is truncated and grows again.
+// truncatedFile is the file of a log that is truncated and grows again as soon as its descriptor is used.
 type truncatedFile struct {
 	vfs.File
 	used bool
 }
 
+func (f *truncatedFile) Truncated() bool { return f.used }
+
 func (f *truncatedFile) Fd() (uintptr, bool) {
-	if f.used {
-		return 0, false
-	}
 	f.used = true
 	return f.File.Fd()
 }
@@ -138,6 +138,7 @@ func TestShortFile(t *testing.T) {
 		{protocol.FilePart(f, 0, end+sendChunk)},
 		{protocol.FilePart(memoryFile{data: data}, end-100, 101)},
 		{protocol.FilePart(&truncatedFile{File: f}, 0, 100)},
+		{protocol.FilePart(readpool.File{File: &truncatedFile{File: f, used: true}}, 0, end)},
 		{protocol.FilePart(&truncatedFile{File: f}, 0, end), protocol.BytesPart([]byte("tagged fields"))},
 	} {
 		s := fileServer(t, []protocol.Parts{body})

@@ -167,16 +167,17 @@ func (w *partWriter) bytes(b []byte) error {
 	return nil
 }
 
-// file adds n bytes of f, starting at pos. A file of a log loses its descriptor if the range is truncated. The response
-// must then stay incomplete, because the descriptor may have supplied bytes that were appended afterwards.
+// file adds n bytes of f, starting at pos. If the range is truncated meanwhile, the response stays incomplete.
 func (w *partWriter) file(f vfs.File, pos, n int64) (err error) {
-	_, hadDescriptor := f.Fd()
+	if readpool.Truncated(f) { // sendfile could otherwise complete the response before the check below
+		return errShortFile
+	}
 	if w.tls != nil {
 		err = w.tls.file(f, pos, n)
 	} else {
 		err = w.plainFile(f, pos, n)
 	}
-	if _, ok := f.Fd(); hadDescriptor && !ok {
+	if readpool.Truncated(f) {
 		return errShortFile
 	}
 	return err

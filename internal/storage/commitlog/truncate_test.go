@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/readpool"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -143,7 +144,7 @@ func TestSliceIsReadableUntilItsOwnBytesAreTruncated(t *testing.T) {
 	}
 }
 
-func TestTruncatedSliceLosesItsDescriptor(t *testing.T) {
+func TestSliceReportsItsTruncation(t *testing.T) {
 	l := must.Value(Open(Options{FS: vfs.OS(), Dir: t.TempDir(), Topic: "t", Config: smallConfig()}))
 	defer l.Close()
 	must.Succeed(t, l.Replicate(append(leaderBatch(t, 0), leaderBatch(t, 1)...), 0, 0))
@@ -151,8 +152,8 @@ func TestTruncatedSliceLosesItsDescriptor(t *testing.T) {
 	defer s.Release()
 	for _, end := range []int64{1, 0} {
 		must.Succeed(t, l.TruncateTo(end))
-		if _, ok := s.File.Fd(); ok != (end == 1) {
-			t.Errorf("at the log end offset %d, Fd returns %t", end, ok)
+		if got := readpool.Truncated(s.File); got != (end == 0) {
+			t.Errorf("at the log end offset %d, Truncated returns %t", end, got)
 		}
 	}
 }

@@ -97,6 +97,16 @@ func (f File) ReadCold(p []byte, pos int64) (n int, err error) {
 	return n, err
 }
 
+// Truncated implements the check of [Truncated].
+func (f File) Truncated() bool { return Truncated(f.File) }
+
+// Truncated reports whether a log truncation has removed bytes of a response's file. Call it after reading through the
+// descriptor, which may have supplied bytes that were appended after the truncation.
+func Truncated(f vfs.File) bool {
+	log, ok := f.(interface{ Truncated() bool })
+	return ok && log.Truncated()
+}
+
 func within(n int64, limits []*semaphore.Weighted, read func()) {
 	n = min(max(n, minReadBytes), maxReadBytes)
 	for _, limit := range limits {

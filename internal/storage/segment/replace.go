@@ -58,7 +58,7 @@ func (s *Segment) truncatedBefore(end int64) bool {
 }
 
 // PinUpTo is like [Segment.Pin], for a reader that needs the bytes before end to stay the same. Once a truncation has
-// removed some of them, ReadAt returns [ErrChanged] and Fd returns false. Call Fd again after using the descriptor.
+// removed some of them, ReadAt returns [ErrChanged] and Truncated returns true.
 func (s *Segment) PinUpTo(end int64) (vfs.File, error) {
 	f, err := s.Pin()
 	if err != nil {
@@ -75,15 +75,11 @@ type pinnedLog struct {
 
 func (f pinnedLog) ReadAt(p []byte, pos int64) (int, error) {
 	n, err := f.File.ReadAt(p, pos)
-	if f.segment.truncatedBefore(f.end) {
+	if f.Truncated() {
 		return 0, errReplaced
 	}
 	return n, err
 }
 
-func (f pinnedLog) Fd() (fd uintptr, ok bool) {
-	if f.segment.truncatedBefore(f.end) {
-		return 0, false
-	}
-	return f.File.Fd()
-}
+// Truncated is for readers that use the descriptor; see readpool.Truncated.
+func (f pinnedLog) Truncated() bool { return f.segment.truncatedBefore(f.end) }
