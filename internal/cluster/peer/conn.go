@@ -52,8 +52,9 @@ type Conn struct {
 	end      context.CancelFunc
 	versions atomic.Pointer[[]protocol.Range]
 
-	mu     await.Mutex // guards socket
-	socket *socket     // nil while disconnected
+	mu      await.Mutex // guards the fields below
+	socket  *socket     // nil while disconnected
+	unwatch func() bool // cancels the call that closes socket when life ends
 }
 
 // NewConn returns a Conn to host:port. The timeout limits each request, and each step of connecting.
@@ -92,9 +93,6 @@ func (c *Conn) send(ctx context.Context, req kmsg.Request,
 		return nil, err
 	}
 	defer c.mu.Unlock()
-	ctx, cancel := context.WithCancel(ctx) // await.WithLifetime would add allocations to every replica fetch
-	defer cancel()
-	defer context.AfterFunc(c.life, cancel)()
 	if err = c.prepare(ctx); err == nil {
 		resp, err = how(c.socket, ctx, req)
 	}
@@ -117,19 +115,27 @@ func (c *Conn) prepare(ctx context.Context) (err error) {
 	if err := c.life.Err(); err != nil {
 		return err
 	}
-	if s := c.socket; s != nil && s.reusable() && s.reauthenticate(ctx) == nil {
+	reusable := c.socket != nil && c.socket.reusable()
+	if reusable && !c.socket.mustReauthenticate() {
+		return nil
+	}
+	ctx, cancel := await.WithLifetime(ctx, c.life)
+	defer cancel()
+	if reusable && c.socket.login(ctx) == nil {
 		return nil
 	}
 	c.disconnect()
 	if c.socket, err = c.dialer.open(ctx, c.address, c.timeout); err != nil {
 		return err
 	}
+	c.unwatch = context.AfterFunc(c.life, c.socket.close)
 	c.versions.Store(&c.socket.versions)
 	return nil
 }
 
 func (c *Conn) disconnect() {
 	if c.socket != nil {
+		c.unwatch()
 		c.socket.close()
 		c.socket = nil
 	}

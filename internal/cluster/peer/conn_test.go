@@ -175,6 +175,11 @@ func TestVoterRequest(t *testing.T) {
 }
 
 func TestFrozenNode(t *testing.T) {
+	t.Run("while connecting", func(t *testing.T) { testFrozenNode(t, kmsg.ApiVersions) })
+	t.Run("during a request", func(t *testing.T) { testFrozenNode(t, kmsg.Metadata) })
+}
+
+func testFrozenNode(t *testing.T, freezesAt kmsg.Key) {
 	for _, want := range []error{context.Canceled, net.ErrClosed, context.DeadlineExceeded} {
 		ctx, cancel := context.WithCancel(t.Context())
 		listener := scripted.Listen(t)
@@ -183,7 +188,14 @@ func TestFrozenNode(t *testing.T) {
 		if interrupt == nil {
 			conn.timeout, interrupt = 10*time.Millisecond, func() {}
 		}
-		scripted.Serve(t, listener, func(kmsg.Request) kmsg.Response { interrupt(); <-t.Context().Done(); return nil })
+		scripted.Serve(t, listener, func(req kmsg.Request) kmsg.Response {
+			if req.Key() != freezesAt.Int16() {
+				return scripted.Usual(req)
+			}
+			interrupt()
+			<-t.Context().Done()
+			return nil
+		})
 		_, err := conn.Request(ctx, kmsg.NewPtrMetadataRequest())
 		if !errors.Is(err, want) || errors.Is(err, ErrDisconnected) || errors.Is(err, ErrRefused) {
 			t.Errorf("got %v, want %v", err, want)

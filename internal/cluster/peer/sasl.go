@@ -21,12 +21,9 @@ type Renewer interface {
 	Refused(address string)
 }
 
-// reauthenticate reauthenticates on the same connection when most of the session lifetime has passed (KIP-368).
-func (s *socket) reauthenticate(ctx context.Context) error {
-	if s.renewal.IsZero() || s.Clock().Before(s.renewal) {
-		return nil
-	}
-	return s.login(ctx)
+// mustReauthenticate reports whether most of the session lifetime has passed (KIP-368).
+func (s *socket) mustReauthenticate() bool {
+	return !s.renewal.IsZero() && !s.Clock().Before(s.renewal)
 }
 
 func (s *socket) login(ctx context.Context) error {

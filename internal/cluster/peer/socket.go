@@ -23,6 +23,7 @@ type socket struct {
 	*Dialer
 	address string
 	timeout time.Duration
+	timer   *time.Timer // closes the socket after timeout; runs only during limit
 
 	tcp     net.Conn
 	stream  io.Writer     // tcp, or TLS on top of it
@@ -49,6 +50,8 @@ func (d *Dialer) open(ctx context.Context, address string, timeout time.Duration
 	network.SetBuffers(tcp, 0, d.ReceiveBufferBytes)
 	s := &socket{Dialer: d, address: address, timeout: timeout, tcp: tcp, stream: tcp, reader: bufio.NewReader(tcp),
 		format: kmsg.NewRequestFormatter(kmsg.FormatterClientID(d.ClientID))}
+	s.timer = time.AfterFunc(timeout, s.close)
+	defer s.timer.Stop()
 	for _, step := range []func(context.Context) error{s.encrypt, s.askVersions, s.login} {
 		if err := step(ctx); err != nil {
 			s.close()
@@ -102,11 +105,11 @@ func (s *socket) limit(ctx context.Context, run func() error) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	limited, cancel := context.WithTimeout(ctx, s.timeout)
-	defer cancel()
-	stop := context.AfterFunc(limited, s.close)
-	switch err := run(); {
-	case stop():
+	s.timer.Reset(s.timeout)
+	stop := context.AfterFunc(ctx, s.close)
+	err := run()
+	switch inTime := s.timer.Stop(); {
+	case stop() && inTime:
 		return markDisconnect(err)
 	case ctx.Err() != nil:
 		return ctx.Err()
