@@ -22,6 +22,8 @@ type AppendOptions struct {
 	TransactionVersion int16
 	// Ends, if not nil, rejects a marker unless the producer's open transaction is still exactly this one.
 	Ends *OpenTxn
+	// Notifications, if not nil, receives the wake-ups of the append. The caller must send them.
+	Notifications *Notifications
 }
 
 var notAppended = commitlog.AppendInfo{BaseOffset: -1, LastOffset: -1, LogAppendTime: -1, LogStartOffset: -1}
@@ -55,7 +57,7 @@ func (p *Partition) Append(batch []byte, o AppendOptions) (commitlog.AppendInfo,
 	}
 	if err == nil && !info.Duplicate {
 		p.advanceHighWatermark()
-		p.notify() // parked follower fetches wait for the log end offset to advance
+		o.Notifications.add(p, true) // parked follower fetches wait for the log end offset to advance
 	}
 	if err != nil {
 		p.noteFullDisk(err)

@@ -39,6 +39,8 @@ type ReadRequest struct {
 	Waited bool
 	// Entry is the partition's entry in the fetch session, or nil. The fetches that skip it count as repeats of this one.
 	Entry *SessionEntry
+	// Notifications, if not nil, receives the wake-ups for a watermark that the fetch moves. The caller must send them.
+	Notifications *Notifications
 }
 
 // EpochEnd is a leader epoch and the offset after its last record; (-1, -1) if unknown.
@@ -80,8 +82,11 @@ func (p *Partition) Read(r ReadRequest) (ReadResult, error) {
 		plan, log, err = p.planRead(r, epochsErr)
 		return log, err
 	}, func(log *commitlog.Log) (err error) {
-		if plan.effect.moved || plan.effect.changed { // before the read, because acknowledgments wait for it
-			p.changed(plan.effect.moved)
+		if plan.effect.moved || plan.effect.changed {
+			r.Notifications.add(p, plan.effect.moved)
+		}
+		if r.Offset < plan.upTo { // acknowledgments must not wait for a read from the disk
+			r.Notifications.Send()
 		}
 		slice.Release() // of an earlier attempt
 		slice, err = log.Read(r.Offset, commitlog.ReadOptions{

@@ -222,27 +222,3 @@ func (p *Partition) UpdateTraffic() {
 		e.session.mu.Unlock()
 	}
 }
-
-// markDirty marks the partition dirty in all fetch sessions. Every change that a fetch could notice must be followed by
-// markDirty, or by notify, which includes it. The caller holds no lock.
-func (p *Partition) markDirty() {
-	p.watchMu.Lock()
-	clean := p.takeClean()
-	p.watchMu.Unlock()
-	markAllDirty(clean)
-}
-
-// takeClean is called with watchMu held.
-func (p *Partition) takeClean() (clean []*SessionEntry) {
-	p.changes.Add(1)
-	clean, p.cleanEntries = p.cleanEntries, nil
-	return clean
-}
-
-func markAllDirty(entries []*SessionEntry) {
-	for _, e := range entries {
-		if op := e.markDirty(); op != nil {
-			op.entryDirtied()
-		}
-	}
-}

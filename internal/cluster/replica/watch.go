@@ -16,7 +16,7 @@ type Watcher struct {
 
 func (w *Watcher) moved() { w.Moved() }
 
-// anyWatcher is a [Watcher] or a parkedWatch. The latter is a separate type to avoid allocating a closure for each
+// anyWatcher is a [Watcher], a parkedWatch or a parkedOp. The separate types avoid allocating a closure for each
 // partition of each waiting request.
 type anyWatcher interface{ moved() }
 
@@ -36,29 +36,6 @@ func (p *Partition) unwatch(w anyWatcher) {
 	p.watchMu.Lock()
 	defer p.watchMu.Unlock()
 	delete(p.watchers, w)
-}
-
-func (p *Partition) notify() {
-	p.watchMu.Lock()
-	clean := p.takeClean()
-	woken := make([]anyWatcher, 0, 16) // a constant capacity keeps it on the stack
-	for w := range p.watchers {
-		woken = append(woken, w)
-	}
-	p.watchMu.Unlock()
-	markAllDirty(clean)
-	for _, w := range woken {
-		w.moved()
-	}
-}
-
-// changed notifies the fetch sessions of a change. If moved is set, it also notifies the watchers.
-func (p *Partition) changed(moved bool) {
-	if moved {
-		p.notify()
-	} else {
-		p.markDirty()
-	}
 }
 
 // Timer calls f once after d. The returned function cancels the call.
@@ -167,7 +144,9 @@ func (op *parkedOp) add(partitions []*Partition) (ready bool) {
 		ready = op.Ready(op.watching) || ready
 		op.watching++
 	}
-	op.watches = append(op.watches, watches)
+	if len(watches) > 0 {
+		op.watches = append(op.watches, watches)
+	}
 	return ready
 }
 
@@ -188,7 +167,8 @@ func (w *parkedWatch) moved() {
 
 func (w *parkedWatch) ready() bool { return w.op.Ready(w.index) }
 
-func (op *parkedOp) entryDirtied() {
+// moved is called when a clean partition of the fetch's session has become dirty.
+func (op *parkedOp) moved() {
 	if op.onWake(); op.lockUnlessReading() {
 		op.checkAndUnlock(op.join)
 		return

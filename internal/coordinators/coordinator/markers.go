@@ -50,6 +50,8 @@ type LocalMarkers struct {
 func (l *LocalMarkers) Write(m Marker, partitions []kafka.TopicPartition, done func(errs []error)) {
 	results := newResultCollector(len(partitions), done)
 	var appended []appendedMarker
+	var notifications replica.Notifications
+	defer notifications.Send()
 	for i, tp := range partitions {
 		if l.Delays != nil && l.Delays(tp, m) {
 			results.set(i, ErrLoading)
@@ -59,7 +61,7 @@ func (l *LocalMarkers) Write(m Marker, partitions []kafka.TopicPartition, done f
 			l.Offsets(tp.Partition, m, func(err error) { results.set(i, err) })
 			continue
 		}
-		a, err := l.append(m, tp)
+		a, err := l.append(m, tp, &notifications)
 		if err == nil {
 			err = a.outcome()
 		}
@@ -75,7 +77,7 @@ func (l *LocalMarkers) Write(m Marker, partitions []kafka.TopicPartition, done f
 	}
 }
 
-func (l *LocalMarkers) append(m Marker, tp kafka.TopicPartition) (appendedMarker, error) {
+func (l *LocalMarkers) append(m Marker, tp kafka.TopicPartition, n *replica.Notifications) (appendedMarker, error) {
 	p, err := l.Replicas.Partition(tp.Topic, tp.Partition)
 	if err != nil {
 		return appendedMarker{}, err
@@ -88,7 +90,7 @@ func (l *LocalMarkers) append(m Marker, tp kafka.TopicPartition) (appendedMarker
 		return appendedMarker{}, err
 	}
 	info, err := p.Append(batch, replica.AppendOptions{Origin: commitlog.OriginCoordinator, AllInSync: true,
-		LeaderEpoch: replica.NoEpoch, TransactionVersion: m.Version, Ends: m.Ends})
+		LeaderEpoch: replica.NoEpoch, TransactionVersion: m.Version, Ends: m.Ends, Notifications: n})
 	return appendedMarker{partition: p, leaderEpoch: info.LeaderEpoch, last: info.LastOffset}, err
 }
 

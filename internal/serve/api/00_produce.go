@@ -44,6 +44,8 @@ type produceState struct {
 	response protocol.ProduceResponse
 	failed   bool            // a partition was rejected
 	appended []pendingAppend // appends that may have to wait for a flush or for replication
+
+	notifications replica.Notifications
 }
 
 type pendingAppend struct {
@@ -67,6 +69,16 @@ func (a *API) produce(c *call) {
 		a.rejectProduce(p, err)
 		return
 	}
+	a.produceAll(p, admitted)
+	if a.tooManyRejections(c.request.Conn) {
+		c.reply(protocol.Response{NoReply: true, Close: true, Err: errTooManyRejections})
+		return
+	}
+	a.acknowledge(p)
+}
+
+func (a *API) produceAll(p *produceState, admitted txnVerifications) {
+	defer p.notifications.Send()
 	for i := range p.request.Topics {
 		topic := &p.request.Topics[i]
 		for j := range topic.Partitions {
@@ -75,11 +87,6 @@ func (a *API) produce(c *call) {
 			p.failed = p.failed || result.ErrorCode != none
 		}
 	}
-	if a.tooManyRejections(c.request.Conn) {
-		c.reply(protocol.Response{NoReply: true, Close: true, Err: errTooManyRejections})
-		return
-	}
-	a.acknowledge(p)
 }
 
 // admitProduce runs the request-level checks. An error rejects the whole request.
@@ -334,7 +341,8 @@ func (a *API) partitionToProduce(c *call, topic *protocol.ProduceTopic, index in
 func (p *produceState) append(partition *replica.Partition, batch []byte, verification *replica.Verification,
 	result *protocol.ProducePartitionResponse) error {
 	info, err := partition.Append(batch, replica.AppendOptions{Origin: commitlog.OriginClient,
-		AllInSync: p.request.Acks == acksAll, LeaderEpoch: replica.NoEpoch, Verification: verification})
+		AllInSync: p.request.Acks == acksAll, LeaderEpoch: replica.NoEpoch, Verification: verification,
+		Notifications: &p.notifications})
 	result.LogStartOffset = info.LogStartOffset
 	if err != nil {
 		return err

@@ -67,6 +67,8 @@ type fetchState struct {
 	eager bool
 	// endpoints holds the addresses of the leaders reported in the response.
 	endpoints []protocol.NodeEndpoint
+
+	notifications replica.Notifications
 }
 
 func (a *API) fetch(c *call) {
@@ -201,6 +203,7 @@ func (a *API) readAll(f *fetchState) (response []protocol.FetchPartitionResponse
 	if f.c.version() < batchFetch {
 		read = a.readMessages
 	}
+	defer f.notifications.Send()
 	f.endpoints = nil
 	response = make([]protocol.FetchPartitionResponse, len(f.wanted))
 	stopwatch := readpool.NewStopwatch(a.Clock, len(f.wanted))
@@ -230,6 +233,7 @@ func (a *API) readAll(f *fetchState) (response []protocol.FetchPartitionResponse
 
 // prefetch loads the partitions that readAll has yet to read, in parallel.
 func (f *fetchState) prefetch(rest []fetchPartition, left int, minOne bool) {
+	f.notifications.Send()
 	var reads replica.Prefetch
 	for i := range rest {
 		if w := &rest[i]; w.err == nil {
@@ -312,6 +316,7 @@ func (a *API) readPartition(f *fetchState, w *fetchPartition, left int, minOne b
 	limit := min(int(w.Request.MaxBytes), left, f.limits.partition)
 	r := f.readRequest(w)
 	r.MaxBytes, r.MinOneBatch = max(0, limit), minOne || limit < 0
+	r.Notifications = &f.notifications
 	if f.session.Incremental {
 		r.Entry = w.Entry()
 	}

@@ -1,0 +1,43 @@
+package api
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/cluster/replica"
+)
+
+// A woken fetch runs on another core, so it gets only the changes that were made before its wake-up.
+func TestRequestWakesFetchesAfterItsLastPartition(t *testing.T) {
+	w := newTestBroker(t)
+	w.topic("a", 5, self, other)
+	all := partitionRange(5)
+	first, err := w.Replicas.Partition("a", 0)
+	w.must(err)
+	last, err := w.Replicas.Partition("a", 4)
+	w.must(err)
+	log, err := last.Log()
+	w.must(err)
+	follow := w.openSession(other, 5)
+	var end, highWatermark int64
+	watcher := &replica.Watcher{Moved: func() { end, highWatermark = log.EndOffset(), last.HighWatermark() }}
+	first.Watch(watcher)
+	defer first.Unwatch(watcher)
+
+	if ask[*kmsg.ProduceResponse](w, produceRequest(t, "a", acksLeader, all...)); end != 1 {
+		t.Errorf("at the wake-up by a produce request, the last partition ends at %d", end)
+	}
+	parked := w.beginFetch(follow(1, all...))
+	if highWatermark != 1 {
+		t.Errorf("at the wake-up by a follower, the last partition has the high watermark %d", highWatermark)
+	}
+	parked.finish()
+
+	ask[*kmsg.ProduceResponse](w, produceRequest(t, "a", acksLeader, all...))
+	r := follow(2, all...)
+	r.Topics[0].Partitions[2].FetchOffset = 1
+	if w.beginFetch(r).finish(); highWatermark != 1 || last.HighWatermark() != 2 {
+		t.Error("the wake-up for the first partition has waited for the read of another one")
+	}
+}
