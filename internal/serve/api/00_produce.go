@@ -219,7 +219,7 @@ func (a *API) acknowledge(p *produceState) {
 		p.c.beginWait(a.Clock())
 	}
 	ready := replica.AllReady(len(partitions), func(i int) bool { return a.settle(p, &p.appended[i]) })
-	a.Replicas.Park(p.c.ctx, partitions, timeout, ready, func(bool) {
+	complete := func() {
 		for i := range p.appended {
 			if one := &p.appended[i]; !one.settled {
 				a.expireAppend(p, one)
@@ -229,7 +229,15 @@ func (a *API) acknowledge(p *produceState) {
 			p.c.endWait(a.Clock())
 		}
 		p.send()
-	})
+	}
+	a.Replicas.ParkWith(p.c.ctx, replica.ParkOptions{Partitions: partitions, Timeout: timeout, Ready: ready,
+		Resume: p.c.request.Resume, Done: func(expired bool) {
+			if expired {
+				go complete() // it may wait for a flush, which must not delay the connection's earlier responses
+				return
+			}
+			complete()
+		}})
 }
 
 // expireAppend completes an append after the request's timeout or at shutdown. As in Kafka, these end only the wait for
