@@ -104,11 +104,7 @@ func (s *isrTracker) follower(id int32) *follower {
 // recordFetch records a fetch; m.logEnd is the log end before the read. The position may move backward, because a
 // follower can lose records in a crash. The result is false for a late fetch of a broker that has restarted since.
 func (f *follower) recordFetch(m isrInput, at followerPosition) bool {
-	newest := f.brokerEpoch
-	if b := m.broker(f.id); b != nil {
-		newest = max(newest, b.Epoch)
-	}
-	if at.brokerEpoch >= 0 && at.brokerEpoch < newest {
+	if f.isStale(m, at) {
 		return false
 	}
 	switch f.caughtUpAt = f.caughtUp(); {
@@ -122,6 +118,14 @@ func (f *follower) recordFetch(m isrInput, at followerPosition) bool {
 	}
 	f.followerPosition, f.fetchedAt, f.leaderEndAtLast = at, m.now, m.logEnd
 	return true
+}
+
+func (f *follower) isStale(m isrInput, at followerPosition) bool {
+	newest := f.brokerEpoch
+	if b := m.broker(f.id); b != nil {
+		newest = max(newest, b.Epoch)
+	}
+	return at.brokerEpoch >= 0 && at.brokerEpoch < newest
 }
 
 // caughtUp returns caughtUpAt, allowing for the fetches that skipped the partition since the last visit. A fetch

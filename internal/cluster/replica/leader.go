@@ -72,9 +72,9 @@ type fetchEffect struct {
 }
 
 // noteFetch records the position of a follower whose log matches the leader's. The caller has held mu since it compared
-// the logs, so that the position cannot count in another epoch.
+// the logs, so that the position cannot count in another epoch. The read after a wait records nothing.
 func (p *Partition) noteFetch(r ReadRequest) (fetchEffect, error) {
-	if p.tracker == nil || r.Replica == p.nodeID {
+	if p.tracker == nil || r.Replica == p.nodeID || r.Waited && r.Offset < p.log.EndOffset() {
 		return fetchEffect{}, nil
 	}
 	p.hwMu.Lock()
@@ -83,6 +83,9 @@ func (p *Partition) noteFetch(r ReadRequest) (fetchEffect, error) {
 	low, before := p.lowWatermark(m), f.followerPosition
 	at := followerPosition{id: r.Replica, brokerEpoch: r.BrokerEpoch, start: r.LogStartOffset, end: r.Offset,
 		entry: r.Entry}
+	if r.Waited {
+		return fetchEffect{settled: at == before && !f.isStale(m, at) && p.tracker.settled(m, f, p.hw.Load())}, nil
+	}
 	if !f.recordFetch(m, at) {
 		return fetchEffect{}, ErrNotLeader
 	}

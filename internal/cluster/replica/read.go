@@ -138,7 +138,7 @@ func (p *Partition) planRead(r ReadRequest, epochsErr error) (plan readPlan, log
 	if err == nil && result.Diverging == nil && movedToTier(log, r) {
 		err = ErrMovedToTier
 	}
-	if r.Replica >= 0 && !r.Waited && err == nil && result.Diverging == nil &&
+	if r.Replica >= 0 && err == nil && result.Diverging == nil &&
 		r.Offset >= result.LogStartOffset && r.Offset <= log.EndOffset() {
 		plan.effect, err = p.noteFetch(r)
 	}

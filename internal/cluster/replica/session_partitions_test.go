@@ -90,6 +90,27 @@ func TestFollowerRejoinsOnAnIdlePartition(t *testing.T) {
 	w.expectISR(0, 1, 2)
 }
 
+func TestReadAfterAWaitIsIdleOnlyIfAnotherFetchWouldChangeNothing(t *testing.T) {
+	for name, change := range map[string]func(*testCluster){
+		"nothing":      func(*testCluster) {},
+		"append":       func(w *testCluster) { w.leader().write(1) },
+		"leader epoch": func(w *testCluster) { w.elect(0, 0, 1, 2); w.publish() },
+		"left the ISR": func(w *testCluster) { w.setISR(0, 2); w.publish() },
+	} {
+		w, r := newTestCluster(t, 0), fetchAt(1, 1)
+		l := w.leader()
+		l.write(1)
+		w.must(errors.Join(l.readError(r), l.readError(fetchAt(2, 1))))
+		change(w)
+		r.Waited = true
+		result, err := l.p.Read(r)
+		result.Slice.Release()
+		if idle := result.Idle != (IdleToken{}); idle != (name == "nothing") || err != nil {
+			t.Errorf("%s: idle is %t, error %v", name, idle, err)
+		}
+	}
+}
+
 func TestRetentionReachesIdleSessions(t *testing.T) {
 	w := newTestCluster(t, 0)
 	w.leader().write(50, 50)

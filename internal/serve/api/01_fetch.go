@@ -330,9 +330,7 @@ func (a *API) readPartition(f *fetchState, w *fetchPartition, left int, minOne b
 	if err != nil {
 		return out, err
 	}
-	if !f.waited {
-		w.Idle = result.Idle
-	}
+	w.Idle = result.Idle
 	if result.Slice.SizeBytes > 0 { // an empty slice holds no segment reference
 		f.slices = append(f.slices, result.Slice)
 	}

@@ -108,7 +108,6 @@ func TestFetchVisitsOnlyWhatChanged(t *testing.T) {
 		}
 		expectDirty("with an unread record", 1)
 		w.beginFetch(next(1, 7)).finish()
-		w.beginFetch(next(0)).finish()
 		expectDirty("after the record", 0)
 	}
 }

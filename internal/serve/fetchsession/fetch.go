@@ -68,7 +68,7 @@ type Partition struct {
 	// The handler sets these before it responds.
 	Replica   *replica.Partition
 	SizeBytes int               // record bytes in the response
-	Idle      replica.IdleToken // token from the first read, used to mark the partition clean
+	Idle      replica.IdleToken // token from the last read, used to mark the partition clean
 
 	cached *sessionPartition // the session's state for this partition; nil without a session
 }
