@@ -234,6 +234,22 @@ func TestAdmissionWaitsBrieflyForThePreviousTransaction(t *testing.T) {
 	got.expect(t, txn.ErrConcurrent)
 }
 
+func TestLeadersThatAddPartitionsAtOnceNeedNoRetry(t *testing.T) {
+	w, p := openTransaction(t)
+	w.log.behind = true
+	var got responses
+	for i := range 3 {
+		w.coord.Add("t", p, []kafka.TopicPartition{dataTP(1 + i)}, 2, got.add)
+	}
+	w.settle(t)
+	got.expect(t)
+	for range 3 {
+		w.log.commit()
+		w.settle(t)
+	}
+	got.expect(t, nil, nil, nil)
+}
+
 func TestTransactionRequestsThatReachNoShard(t *testing.T) {
 	w := newTxnFixture(t, 1)
 	var got responses

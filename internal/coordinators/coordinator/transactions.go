@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"cmp"
+	"errors"
 	"log/slog"
 	"slices"
 	"strings"
@@ -168,15 +169,26 @@ func (t *Transactions) Init(id string, timeoutMs int32, expected txn.Producer, d
 }
 
 // Add adds partitions to a producer's transaction; see txn.StateMachine.Add.
+//
+// With transactions v2, the leaders of its partitions ask at the same time, and all but one are rejected. A rejection
+// waits for the write that caused it, so Add then tries again, which saves the leader a backoff and a request.
 func (t *Transactions) Add(id string, p txn.Producer, partitions []kafka.TopicPartition, version int16,
 	done func(error)) {
 	if id == "" {
 		done(txn.ErrInvalidRequest)
 		return
 	}
+	var machine *txn.StateMachine
 	t.change(id, p, func(s *transactionShard) (*txn.Write, error) {
-		return s.machine.Add(id, p, partitions, version, s.nowMs())
-	}, done)
+		machine = s.machine
+		return machine.Add(id, p, partitions, version, s.nowMs())
+	}, func(err error) {
+		if errors.Is(err, txn.ErrConcurrent) && !machine.Blocked(id) { // a rejection is reported on the shard's loop
+			t.Add(id, p, partitions, version, done)
+			return
+		}
+		done(err)
+	})
 }
 
 // Verify checks for each partition whether it is in the producer's transaction; see txn.StateMachine.Verify.

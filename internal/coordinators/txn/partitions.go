@@ -38,6 +38,12 @@ func (m *StateMachine) Add(id string, p Producer, partitions []kafka.TopicPartit
 	return m.write(id, t.Value, next), nil
 }
 
+// Blocked reports whether Add would return ErrConcurrent.
+func (m *StateMachine) Blocked(id string) bool {
+	t := m.byID[id]
+	return t != nil && t.blocked()
+}
+
 // union returns a followed by the elements of b that a lacks. It does not change a.
 func union(a, b []kafka.TopicPartition) []kafka.TopicPartition {
 	seen, out := setOf(a), slices.Clip(a)
