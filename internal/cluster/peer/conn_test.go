@@ -204,6 +204,22 @@ func testFrozenNode(t *testing.T, freezesAt kmsg.Key) {
 	}
 }
 
+func TestTimeoutAndCancellationAllocateLittle(t *testing.T) {
+	l := newLink(t, Dialer{}, scripted.Usual)
+	l.expect(nil, "ApiVersions Metadata")
+	noIO := func(s *socket, ctx context.Context, _ kmsg.Request) (kmsg.Response, error) {
+		return nil, s.limit(ctx, func() error { return nil })
+	}
+	req := kmsg.NewPtrMetadataRequest()
+	if n := testing.AllocsPerRun(100, func() {
+		if _, err := l.send(t.Context(), req, noIO); err != nil {
+			t.Fatal(err)
+		}
+	}); n > 3 {
+		t.Errorf("%.0f allocations per request", n)
+	}
+}
+
 func TestLoginIsRenewedBeforeTheSessionEnds(t *testing.T) {
 	var rejections atomic.Int32
 	script := func(req kmsg.Request) kmsg.Response {

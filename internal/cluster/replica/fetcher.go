@@ -39,6 +39,7 @@ type fetcher struct {
 	// Only the fetcher's goroutine uses the remaining fields.
 	conn           Conn
 	session        fetchSession
+	responses      uint64          // counts the Fetch responses
 	backoff        backoff         // delays reconnecting
 	pendingAppends []pendingAppend // appends from the current response that may need an fsync
 	heldBytes      int             // total size of fetchState.held over all partitions
@@ -62,6 +63,8 @@ type fetchState struct {
 	stopped bool      // fetching is suspended until the next leader epoch
 	joinBy  time.Time // how long a replica that has caught up may take to join the ISR; see needsCatchUp
 	absence absence
+
+	lastResponse uint64 // fetcher.responses when a response last listed the partition
 }
 
 // backoff holds the current retry delay and the time at which it ends. The zero value has no delay.
@@ -111,8 +114,9 @@ func (f *fetcher) plan() (*fetcherRequest, time.Duration) {
 	if brokerEpoch < 0 { // a leader would accept epoch -1 from any incarnation of this broker
 		return nil, retryBackoff
 	}
-	a := roundPlan{now: now, wait: wait}
-	for _, e := range f.beginRound(now) {
+	dirty := f.beginRound(now)
+	a := roundPlan{now: now, wait: wait, fetching: make([]*fetchState, 0, len(dirty))}
+	for _, e := range dirty {
 		f.visit(&a, e.Value.(*fetchState))
 	}
 	f.handOver(a.leaving)

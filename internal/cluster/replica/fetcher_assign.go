@@ -95,7 +95,7 @@ func (f *fetcher) addPartition(state *fetchState) {
 	f.cluster.assigned[state.partition] = f
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	state.entry = f.entries.Add(state)
+	state.entry, state.lastResponse = f.entries.Add(state), 0
 	f.partitions[state.partition], f.added = state, true
 }
 

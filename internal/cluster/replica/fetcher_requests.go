@@ -26,9 +26,10 @@ func (f *fetcher) fetchRequest(wanted []*fetchState, brokerEpoch int64, wait tim
 	r.MinBytes, r.MaxBytes = settings.FetchMinBytes, settings.ResponseMaxBytes
 	moved, forgotten := f.session.update(wanted)
 	r.SessionID, r.SessionEpoch, r.ForgottenTopics = f.session.id, f.session.epoch, forgotten
+	partitions := make([]kmsg.FetchRequestTopicPartition, len(moved)) // shared by all topics
 	for i, state := range moved {
 		if p := state.partition; i == 0 || p.TopicID != moved[i-1].partition.TopicID {
-			r.Topics = append(r.Topics, kmsg.FetchRequestTopic{TopicID: p.TopicID})
+			r.Topics = append(r.Topics, kmsg.FetchRequestTopic{TopicID: p.TopicID, Partitions: partitions[i:i]})
 		}
 		in, topic := kmsg.NewFetchRequestTopicPartition(), &r.Topics[len(r.Topics)-1]
 		in.Partition, in.CurrentLeaderEpoch = state.partition.ID, state.leaderEpoch

@@ -59,13 +59,13 @@ func (f *fetcher) handleFetch(x *fetcherRequest, r *kmsg.FetchResponse) error {
 		return err
 	}
 	f.cluster.manager.ExchangeClocks(f.leader, protocol.Clock(&r.UnknownTags))
-	answered := map[*fetchState]bool{}
+	f.responses++
 	for _, t := range r.Topics {
 		for i := range t.Partitions {
 			a := &t.Partitions[i]
 			state := f.session.known[kafka.TopicIDPartition{TopicID: t.TopicID, Partition: a.Partition}].fetchState
-			if state != nil && !answered[state] {
-				answered[state] = true
+			if state != nil && state.lastResponse != f.responses {
+				state.lastResponse = f.responses
 				f.handlePartition(state, a)
 			}
 		}
@@ -74,7 +74,7 @@ func (f *fetcher) handleFetch(x *fetcherRequest, r *kmsg.FetchResponse) error {
 	f.session.handleResponse(r.SessionID)
 	for _, state := range x.requested {
 		switch {
-		case answered[state]:
+		case state.lastResponse == f.responses:
 		case !incremental:
 			f.scheduleNext(state, errPartitionMissing)
 		case !state.current: // request a full response: the leader does not resend a high watermark that we did not store

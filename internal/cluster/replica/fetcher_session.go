@@ -65,6 +65,7 @@ func (s *fetchSession) update(wanted []*fetchState) (moved []*fetchState, forgot
 	if !s.incremental() {
 		s.known = make(map[kafka.TopicIDPartition]sentPartition, len(wanted))
 	}
+	moved = make([]*fetchState, 0, len(wanted))
 	for _, state := range wanted {
 		if !s.knows(state) {
 			s.known[state.key()] = sentPartition{state, state.at}

@@ -161,6 +161,7 @@ func (p *produceState) makeResults() {
 	for i := range p.request.Topics {
 		n += len(p.request.Topics[i].Partitions)
 	}
+	p.appended = make([]pendingAppend, 0, n)
 	results := make([]protocol.ProducePartitionResponse, n)
 	p.response.Topics = make([]protocol.ProduceTopicResponse, len(p.request.Topics))
 	for i := range p.request.Topics {
@@ -275,7 +276,12 @@ func (a *API) settle(p *produceState, one *pendingAppend) bool {
 func (p *produceState) send() {
 	p.response.ThrottleMs = p.charge()
 	p.c.noteErrors(&p.response)
-	body := protocol.BytesPart(p.response.AppendTo(nil, p.c.version()))
+	const topicBytes, partitionBytes = 32, 36 // enough unless there are error messages
+	size := 0
+	for _, t := range p.response.Topics {
+		size += topicBytes + len(t.Name) + partitionBytes*len(t.Partitions)
+	}
+	body := protocol.BytesPart(p.response.AppendTo(make([]byte, 0, size), p.c.version()))
 	p.c.reply(protocol.Response{Body: protocol.Parts{body}})
 }
 

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -48,12 +49,11 @@ type fetchPartition struct {
 
 // fetchState is the state of one fetch request.
 type fetchState struct {
+	*fetchBuffers
 	c       *call
 	request protocol.FetchRequest
 	limits  fetchLimits
 	session fetchsession.Fetch
-	wanted  fetchPartitions // partitions to read; excludes those that the session knows to be unchanged
-	slices  []commitlog.Slice
 	waited  bool
 	clockMs int64 // see protocol.FetchResponse.ClockMs
 	// readable is the total of fetchPartition.readable for all partitions, or more if the wait must end.
@@ -90,7 +90,7 @@ func (a *API) fetch(c *call) {
 }
 
 func (a *API) parseFetch(c *call) (*fetchState, error) {
-	f := &fetchState{c: c, limits: a.fetchLimits(c.version())}
+	f := &fetchState{fetchBuffers: fetchBufferPool.Get().(*fetchBuffers), c: c, limits: a.fetchLimits(c.version())}
 	if err := f.request.Parse(c.version(), c.request.Body, c.request.Conn.Names()); err != nil {
 		return nil, err
 	}
@@ -205,7 +205,8 @@ func (a *API) readAll(f *fetchState) (response []protocol.FetchPartitionResponse
 	}
 	defer f.notifications.Send()
 	f.endpoints = nil
-	response = make([]protocol.FetchPartitionResponse, len(f.wanted))
+	f.results = slices.Grow(f.results[:0], len(f.wanted))[:len(f.wanted)]
+	response = f.results
 	stopwatch := readpool.NewStopwatch(a.Clock, len(f.wanted))
 	for i := range f.wanted {
 		w := &f.wanted[i]
@@ -397,13 +398,6 @@ func (a *API) completeFetch(f *fetchState, read []protocol.FetchPartitionRespons
 	}
 	response.ClockMs = f.clockMs
 	response.NodeEndpoints, response.ThrottleMs = f.endpoints, f.c.meter.throttleMs()
-	f.c.reply(protocol.Response{Body: f.c.encodeFetch(response), Release: f.releaseSlices})
+	f.c.reply(protocol.Response{Body: f.c.encodeFetch(response), Release: f.release})
 	a.nextFetch(f)
-}
-
-func (f *fetchState) releaseSlices() {
-	for i := range f.slices {
-		f.slices[i].Release()
-	}
-	f.slices = f.slices[:0]
 }

@@ -2,6 +2,8 @@ package api
 
 import (
 	"context"
+	"math"
+	"runtime"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -87,6 +89,25 @@ func TestAllocationsPerPartition(t *testing.T) {
 				t.Errorf("%.2f allocations for each partition, at most %.2f", got, c.most)
 			}
 		})
+	}
+}
+
+func TestFetchReusesItsBuffers(t *testing.T) {
+	const partitions, mostBytes = 100, 450
+	w := newTestBroker(t)
+	w.topic("a", partitions, self)
+	w.prepare(produceRequest(t, "a", acksAll, partitionRange(partitions)...)).run()
+	fetch := w.prepare(fetchRequest("a", -1, 0, partitionRange(partitions)...))
+	least := uint64(math.MaxUint64)
+	for range 20 { // a pool may drop a buffer at any time
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		fetch.run()
+		runtime.ReadMemStats(&after)
+		least = min(least, (after.TotalAlloc-before.TotalAlloc)/partitions)
+	}
+	if t.Logf("%d bytes per partition", least); least > mostBytes {
+		t.Errorf("a fetch allocates more than %d bytes per partition", mostBytes)
 	}
 }
 

@@ -117,7 +117,10 @@ func partitionOf(e *replica.SessionEntry) Partition {
 func (f *Fetch) AddDirty() (joined []*replica.Partition) {
 	f.shard.mu.Lock()
 	defer f.shard.mu.Unlock()
-	for _, e := range f.Round.NewlyDirty() {
+	dirty := f.Round.NewlyDirty()
+	f.Partitions.Grow(len(dirty))
+	joined = make([]*replica.Partition, 0, len(dirty))
+	for _, e := range dirty {
 		w := partitionOf(e)
 		f.Partitions.Add(w)
 		joined = append(joined, w.Replica)
