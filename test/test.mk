@@ -166,12 +166,12 @@ part-mutants:
 	$(GO) run ./test/mutate -planted
 	$(MUTATE) \
 	  $(addprefix ./internal/storage/,segment commitlog logdir index summary checkpoint producerstate cleaner batchlog) \
-	  $(addprefix ./internal/storage/,filter legacyoffsets retentionwarn) \
+	  $(addprefix ./internal/storage/,filter retentionwarn) \
 	  $(addprefix ./internal/coordinators/,coordinator group txn share share/sharestate) \
 	  $(addprefix ./internal/cluster/,replica metadata/metalog tiered/tiering)
 	$(MUTATE) -also ./internal/storage/commitlog \
 	  $(addprefix ./internal/storage/,restore validation deletion manifest leaderepoch logstart logview logconfig) \
-	  $(addprefix ./internal/storage/,logtool seals scrub keyindexer upload)
+	  $(addprefix ./internal/storage/,seals scrub keyindexer upload)
 	$(MUTATE) -also . -also ./internal/observe/web ./internal/storage/logsearch
 
 part-race:

@@ -13,7 +13,6 @@
 //   - checkpoint: checkpoint files and other small text files
 //   - producerstate: idempotent and transactional producers; .snapshot
 //   - validation: the checks that a batch must pass before a leader appends it
-//   - legacyoffsets: ListOffsets v0
 //   - segment: one .log with its indexes, and the timestamp lookup inside it
 //   - evidence: decides whether a log has lost data
 //   - logview: the snapshots that background jobs read, and the edits that they commit
@@ -22,7 +21,6 @@
 //   - leaderepoch: derives leader epochs from batches, and checks the stored ones
 //   - logstart: the rules for the durability of the log start offset
 //   - restore: repair from other replicas, backfill, and accepting a loss
-//   - logtool: operations on a log that only offline tools need
 //   - commitlog: one partition's log: appends, reads, lookups, recovery, retention
 //   - seals: the verification records of a log's segments
 //   - scrub: verifies checksums, indexes and producer snapshots in the background
@@ -31,7 +29,6 @@
 //   - retentionwarn: finds surprising effects of retention by time
 //   - cleaner: compaction
 //   - logsearch: finds the records of an open log by time and key
-//   - unread: the first record that a group has not read
 //   - logdir: all partitions under log.dirs
 //   - tier: tiered storage: object storage clients, remote log metadata and the download cache
 //

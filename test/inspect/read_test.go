@@ -20,7 +20,7 @@ import (
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/logtool"
+	"tidemark/internal/storage/logview"
 	"tidemark/record"
 	"tidemark/test/golden"
 	"tidemark/test/harness/must"
@@ -198,7 +198,7 @@ func TestStatistics(t *testing.T) {
 			log := openReadOnly(t, fsys, dir)
 			for _, b := range offlinetest.Batches(data) {
 				for offset := b.Header.BaseOffset; offset <= b.Header.LastOffset; offset++ {
-					trace, ok, err := logtool.TraceOffset(log.Listing(), offset)
+					trace, ok, err := logview.TraceOffset(log.Listing(), offset)
 					if err != nil || !ok {
 						t.Fatal(ok, err)
 					}

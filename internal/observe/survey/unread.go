@@ -10,7 +10,7 @@ import (
 	"tidemark/internal/cluster/noderpc"
 	"tidemark/internal/coordinators/group"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/unread"
+	"tidemark/internal/storage/logsearch"
 )
 
 // askLags is the second round of a survey, in which the brokers compare committed offsets with their logs.
@@ -71,7 +71,7 @@ func (s *Surveyor) readBacklogAge(ctx context.Context, l backlog, budget *readBu
 	if !r.Found && r.Offset < l.end {
 		if l.lag.Undated = !budget.take(); !l.lag.Undated {
 			var err error
-			r, err = unread.Next(ctx, &l.log.Reader, r.Offset, l.end, s.o.Memory)
+			r, err = logsearch.NextUnread(ctx, &l.log.Reader, r.Offset, l.end, s.o.Memory)
 			if l.lag.Undated = err != nil; commitlog.NeedsTier(err) { // the segment's metadata gives a lower bound for the age
 				l.lag.Waiting, l.lag.OldestMs = true, remoteMaxTimestamp(&l.log.Reader, r.Offset)
 				s.unread.put(l.from, r)
@@ -89,7 +89,7 @@ func (s *Surveyor) readBacklogAge(ctx context.Context, l backlog, budget *readBu
 // unreadCache caches the searches for first unread records, so that a stuck group costs no reads, and a search that
 // exceeds the time limit of one request continues in the next. Entries unused for two generations are dropped.
 type unreadCache struct {
-	young, old map[logPosition]unread.Record
+	young, old map[logPosition]logsearch.Unread
 	born       time.Time
 	size       int // maximum entries per generation
 }
@@ -103,22 +103,22 @@ const (
 
 func (c *unreadCache) age(now time.Time) {
 	if c.young == nil || now.Sub(c.born) >= generationTime || len(c.young) >= c.size {
-		c.young, c.old, c.born = map[logPosition]unread.Record{}, c.young, now
+		c.young, c.old, c.born = map[logPosition]logsearch.Unread{}, c.young, now
 	}
 }
 
-func (c *unreadCache) put(at logPosition, r unread.Record) {
+func (c *unreadCache) put(at logPosition, r logsearch.Unread) {
 	if len(c.young) < c.size {
 		c.young[at] = r
 	}
 }
 
-func (c *unreadCache) get(at logPosition) unread.Record {
+func (c *unreadCache) get(at logPosition) logsearch.Unread {
 	if r, known := c.young[at]; known {
 		return r
 	}
 	if r, known := c.old[at]; known {
 		return r
 	}
-	return unread.Record{Offset: at.offset}
+	return logsearch.Unread{Offset: at.offset}
 }

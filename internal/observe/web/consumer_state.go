@@ -7,7 +7,7 @@ import (
 
 	"tidemark/internal/observe/survey"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/unread"
+	"tidemark/internal/storage/logsearch"
 )
 
 // groupPositions holds the committed offsets in the selected partitions.
@@ -45,7 +45,7 @@ func (s *Site) surveyPositions(ctx context.Context, v *view) groupPositions {
 // measureLag measures a lag in a log that no broker serves.
 func measureLag(ctx context.Context, log *commitlog.Reader, offset, highWatermark int64) survey.Lag {
 	lag := survey.NewLag(offset, log.StartOffset(), highWatermark).WithTransactions()
-	r, err := unread.Next(ctx, log, offset+lag.Deleted, highWatermark, nil)
+	r, err := logsearch.NextUnread(ctx, log, offset+lag.Deleted, highWatermark, nil)
 	if lag.Undated = err != nil; r.Found {
 		return lag.WithOldest(r.Timestamp)
 	}
@@ -115,6 +115,6 @@ func (v *view) stableOffset(ctx context.Context, p *loadedPartition) *stableOffs
 	if s := p.timeline.SegmentAt(offset); s != nil && s.MetadataOnly() && !v.inReport() {
 		return &stableOffset{*t, p.ID, s.To}
 	}
-	r, _ := unread.Next(ctx, p.timeline.Reader, offset, p.HighWatermark, v.memory) // an error leaves the time unknown
+	r, _ := logsearch.NextUnread(ctx, p.timeline.Reader, offset, p.HighWatermark, v.memory) // an error leaves the time unknown
 	return &stableOffset{*t, p.ID, max(r.Timestamp, unset)}
 }

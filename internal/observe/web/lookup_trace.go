@@ -8,7 +8,7 @@ import (
 	"tidemark/internal/observe/timeline"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/logsearch"
-	"tidemark/internal/storage/logtool"
+	"tidemark/internal/storage/logview"
 )
 
 // lookupTrace shows the steps of an actual timestamp lookup for the selected time.
@@ -90,7 +90,7 @@ func (v *view) lookUp(ctx context.Context, p *loadedPartition, w *lookupTrace) (
 	upTo := p.HighWatermark
 	if v.inReport() {
 		upTo = p.Log.EndOffset()
-		if err := logtool.LoadMaxTimestampsBefore(p.Log.Listing(), v.at); err != nil {
+		if err := logview.LoadMaxTimestampsBefore(p.Log.Listing(), v.at); err != nil {
 			return err
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/logsearch"
-	"tidemark/internal/storage/logtool"
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )
@@ -179,10 +179,10 @@ func (f *FindResult) byTime(log *commitlog.Reader, explain bool) error {
 	var ok bool
 	var err error
 	if f.Query.Max {
-		if err = logtool.LoadMaxTimestamps(log.Listing()); err == nil {
+		if err = logview.LoadMaxTimestamps(log.Listing()); err == nil {
 			found, ok, err = log.MaxTimestamp(log.EndOffset())
 		}
-	} else if err = logtool.LoadMaxTimestampsBefore(log.Listing(), *f.Query.Time); err == nil {
+	} else if err = logview.LoadMaxTimestampsBefore(log.Listing(), *f.Query.Time); err == nil {
 		found, ok, err = log.OffsetForTime(*f.Query.Time, log.EndOffset(), &trace)
 	}
 	if err != nil {
@@ -235,7 +235,7 @@ func (f *FindResult) byOffset(log *commitlog.Reader, offset int64, explain bool)
 	if !explain {
 		return nil
 	}
-	trace, ok, err := logtool.TraceOffset(log.Listing(), offset)
+	trace, ok, err := logview.TraceOffset(log.Listing(), offset)
 	if err != nil && !rawlog.IsCorruption(err) {
 		return err
 	}

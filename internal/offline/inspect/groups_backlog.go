@@ -5,7 +5,7 @@ import (
 
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/unread"
+	"tidemark/internal/storage/logsearch"
 	"tidemark/record"
 )
 
@@ -31,7 +31,7 @@ func backlogOf(ctx context.Context, log *commitlog.Reader, offsets []int64, m re
 		if _, known := b.Next[from]; known {
 			continue
 		}
-		r, err := unread.Next(ctx, log, max(from, b.Start), b.End, m)
+		r, err := logsearch.NextUnread(ctx, log, max(from, b.Start), b.End, m)
 		next := NextRecord{Offset: r.Offset, Timestamp: r.Timestamp}
 		if err == nil && r.Offset < b.End {
 			next.BatchBytes, err = verifyBatchAt(ctx, log, r.Offset)

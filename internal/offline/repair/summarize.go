@@ -9,7 +9,7 @@ import (
 
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/logtool"
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )
@@ -49,7 +49,7 @@ func buildMissing(ctx context.Context, fsys vfs.FS, t target.Target, o Options, 
 	}
 	defer log.Close()
 	var mu sync.Mutex
-	err = logtool.EachInParallel(log.Listing(), func(s *segment.Segment, last bool) error {
+	err = logview.EachInParallel(log.Listing(), func(s *segment.Segment, last bool) error {
 		if err := ctx.Err(); err != nil || last && running {
 			return err
 		}

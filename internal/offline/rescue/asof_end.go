@@ -8,7 +8,7 @@ import (
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/batchlog"
-	"tidemark/internal/storage/logtool"
+	"tidemark/internal/storage/logview"
 	"tidemark/record"
 )
 
@@ -137,7 +137,7 @@ func (r *asOfRun) searchStart(c *logCopy, l *storedLog) (int64, error) {
 		from = min(from, firstWrittenAfter(l.segments, r.settledMs))
 	}
 	after := min(r.TimeMs, math.MaxInt64-1) + 1
-	if err := logtool.LoadMaxTimestampsBefore(l.Listing(), after); err != nil {
+	if err := logview.LoadMaxTimestampsBefore(l.Listing(), after); err != nil {
 		return 0, batchlog.IgnoreCorruption(err)
 	}
 	later, found, err := l.OffsetForTime(after, l.EndOffset(), nil)

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/logtool"
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/seals"
 	"tidemark/record"
 	"tidemark/test/harness/must"
@@ -118,7 +118,7 @@ func (w *testLog) checkOfflineLookup(what ...string) error {
 		if err != nil {
 			return err
 		}
-		if err := logtool.LoadMaxTimestampsBefore(l.Listing(), ts); err != nil {
+		if err := logview.LoadMaxTimestampsBefore(l.Listing(), ts); err != nil {
 			return err
 		}
 		found, ok, err := l.OffsetForTime(ts, l.EndOffset(), nil)

@@ -1,16 +1,15 @@
 package commitlog
 
 import (
-	"tidemark/internal/storage/legacyoffsets"
 	"tidemark/internal/storage/segment"
 )
 
-// LegacyOffsets applies [legacyoffsets.Find] to this log; its query describes the arguments. For a remote segment,
+// LegacyOffsets applies [findLegacyOffsets] to this log; its query describes the arguments. For a remote segment,
 // the largest timestamp takes the place of the modification time.
 func (r *Reader) LegacyOffsets(ts int64, limit int, hw int64) ([]int64, error) {
 	for {
 		v := r.view.Load()
-		q := legacyoffsets.Query{
+		q := legacyQuery{
 			LogStart: r.StartOffset(), LogEnd: v.end, NowMs: r.now(), Timestamp: ts, Max: limit, HighWatermark: hw,
 		}
 		if err := r.legacyRemote(v, &q); err != nil {
@@ -23,18 +22,18 @@ func (r *Reader) LegacyOffsets(ts int64, limit int, hw int64) ([]int64, error) {
 		if err != nil {
 			return nil, closedError(err)
 		}
-		return legacyoffsets.Find(q), nil
+		return findLegacyOffsets(q), nil
 	}
 }
 
 // legacyRemote adds the remote segments. The earliest and the latest offset do not depend on them, so they are
 // available even while those segments are unknown.
-func (r *Reader) legacyRemote(v *logView, q *legacyoffsets.Query) error {
+func (r *Reader) legacyRemote(v *logView, q *legacyQuery) error {
 	if q.LogStart >= v.segments[0].BaseOffset() || !r.Tiered() {
 		return nil
 	}
-	if q.Timestamp == legacyoffsets.Earliest || q.Timestamp == legacyoffsets.Latest && q.Max <= len(v.segments) {
-		q.Segments = []legacyoffsets.Segment{{BaseOffset: q.LogStart}}
+	if q.Timestamp == legacyEarliest || q.Timestamp == legacyLatest && q.Max <= len(v.segments) {
+		q.Segments = []legacySegment{{BaseOffset: q.LogStart}}
 		return nil
 	}
 	p, err := r.tiers.remoteRange(v)
@@ -43,14 +42,14 @@ func (r *Reader) legacyRemote(v *logView, q *legacyoffsets.Query) error {
 	}
 	for _, d := range p.segments {
 		q.Segments = append(q.Segments,
-			legacyoffsets.Segment{BaseOffset: d.Base, LastModifiedMs: d.LargestTimestamp, SizeBytes: d.SizeBytes})
+			legacySegment{BaseOffset: d.Base, LastModifiedMs: d.LargestTimestamp, SizeBytes: d.SizeBytes})
 	}
 	return p.checkContiguous()
 }
 
-func (r *Reader) legacySegments(v *logView, q *legacyoffsets.Query) error {
+func (r *Reader) legacySegments(v *logView, q *legacyQuery) error {
 	for i, s := range v.segments {
-		one, err := legacySegment(v, i, s)
+		one, err := legacySegmentOf(v, i, s)
 		if err != nil {
 			return err
 		}
@@ -59,11 +58,11 @@ func (r *Reader) legacySegments(v *logView, q *legacyoffsets.Query) error {
 	return nil
 }
 
-func legacySegment(v *logView, i int, s *segment.Segment) (legacyoffsets.Segment, error) {
+func legacySegmentOf(v *logView, i int, s *segment.Segment) (legacySegment, error) {
 	_, modified, err := s.Stat()
 	if err != nil {
-		return legacyoffsets.Segment{}, err
+		return legacySegment{}, err
 	}
 	size, err := v.endOf(i)
-	return legacyoffsets.Segment{BaseOffset: s.BaseOffset(), LastModifiedMs: modified.UnixMilli(), SizeBytes: size}, err
+	return legacySegment{BaseOffset: s.BaseOffset(), LastModifiedMs: modified.UnixMilli(), SizeBytes: size}, err
 }

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"testing"
 
-	"tidemark/internal/storage/legacyoffsets"
 	"tidemark/test/harness/must"
 )
 
@@ -21,12 +20,12 @@ func TestLegacyOffsetsOfLog(t *testing.T) {
 		}
 	}
 	for ts, want := range map[int64][]int64{
-		legacyoffsets.Latest:   {6, 4, 2, 0},
-		legacyoffsets.Earliest: {0},
-		1_699_999_999_999:      {},
-		1_700_000_000_000:      {0},
-		1_700_000_001_500:      {2, 0},
-		1_700_000_002_000:      {6, 4, 2, 0},
+		legacyLatest:      {6, 4, 2, 0},
+		legacyEarliest:    {0},
+		1_699_999_999_999: {},
+		1_700_000_000_000: {0},
+		1_700_000_001_500: {2, 0},
+		1_700_000_002_000: {6, 4, 2, 0},
 	} {
 		got, err := w.log.LegacyOffsets(ts, 10, 6)
 		must.Succeed(t, err)

@@ -13,8 +13,7 @@ import (
 
 	"tidemark/internal/storage/filter"
 	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/legacyoffsets"
-	"tidemark/internal/storage/logtool"
+	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/test/harness/must"
@@ -333,11 +332,11 @@ func TestLegacyOffsetsIncludeRemoteSegments(t *testing.T) {
 			t.Errorf("time %d: %v, %v; want %v", ts, got, err, want)
 		}
 	}
-	want(legacyoffsets.Latest, 10, 50, 40, 30, 20, 13)
+	want(legacyLatest, 10, 50, 40, 30, 20, 13)
 	want(t0+29, 10, 20, 13)
 	w.fakeTier.unknown = true
-	want(legacyoffsets.Earliest, 10, 13)
-	want(legacyoffsets.Latest, 1, 50)
+	want(legacyEarliest, 10, 13)
+	want(legacyLatest, 1, 50)
 	if _, err := w.log.LegacyOffsets(t0+29, 10, -1); !errors.Is(err, ErrTierUnknown) || w.fakeTier.uses > 0 {
 		t.Errorf("%v, after %d uses of the store", err, w.fakeTier.uses)
 	}
@@ -356,8 +355,8 @@ func TestDescribedSegmentsCostNoRequest(t *testing.T) {
 		segments, err := r.Segments()
 		must.Succeed(t, err)
 		outline, err := r.Outline()
-		must.Succeed(t, errors.Join(err, logtool.LoadMaxTimestamps(r.Listing()),
-			logtool.LoadMaxTimestampsBefore(r.Listing(), t0+35)))
+		must.Succeed(t, errors.Join(err, logview.LoadMaxTimestamps(r.Listing()),
+			logview.LoadMaxTimestampsBefore(r.Listing(), t0+35)))
 		var each []SegmentInfo
 		_, end, err := EachSegment(o, func(s SegmentInfo) error { each = append(each, s); return nil })
 		if must.Succeed(t, err); end != 60 || r.EndOffset() != 60 || !slices.Equal(each, segments) || w.fakeTier.uses > 0 {
@@ -369,7 +368,7 @@ func TestDescribedSegmentsCostNoRequest(t *testing.T) {
 			}
 		}
 
-		trace, found, err := logtool.TraceOffset(r.Listing(), 27)
+		trace, found, err := logview.TraceOffset(r.Listing(), 27)
 		must.Succeed(t, errors.Join(err, r.EachStretch(t0+25, t0+26, 0, 60, func(Stretch) error { return nil })))
 		if !found || !trace.Remote || trace.SegmentBase != 20 || trace.OffsetEntry.Offset <= 20 {
 			t.Errorf("trace: %+v", trace)

@@ -1,39 +1,38 @@
-// Package legacyoffsets computes the response to ListOffsets v0 from a list of segments.
-package legacyoffsets
+package commitlog
 
 import "slices"
 
 // The special timestamps of ListOffsets v0.
 const (
-	Latest   = -1
-	Earliest = -2
+	legacyLatest   = -1
+	legacyEarliest = -2
 )
 
-// Segment describes a segment for ListOffsets v0.
-type Segment struct {
+// legacySegment describes a segment for ListOffsets v0.
+type legacySegment struct {
 	BaseOffset     int64
 	LastModifiedMs int64
 	SizeBytes      int64
 }
 
-// Query is a ListOffsets v0 query. It needs at least one segment, and the oldest comes first.
-type Query struct {
-	Segments  []Segment
+// legacyQuery is a ListOffsets v0 query. It needs at least one segment, and the oldest comes first.
+type legacyQuery struct {
+	Segments  []legacySegment
 	LogStart  int64
 	LogEnd    int64
 	NowMs     int64
-	Timestamp int64 // ms, or Latest or Earliest
+	Timestamp int64 // ms, or legacyLatest or legacyEarliest
 	Max       int   // maximum number of offsets in the result
 	// HighWatermark limits the result for a consumer. It is -1 for a replica.
 	HighWatermark int64
 }
 
-// Find implements ListOffsets v0. It returns the base offsets of the segments last modified at or before a
-// time, newest first. If the last segment is not empty, the log end offset counts as a segment modified now. Offsets
+// findLegacyOffsets returns the base offsets of the segments last modified at or before a time, newest first.
+// If the last segment is not empty, the log end offset counts as a segment modified now. Offsets
 // above the high watermark are replaced by a single entry for the high watermark.
 //
 // This follows UnifiedLog.legacyFetchOffsetsBefore, which Kafka removed in 4.0. It uses file times, not record times.
-func Find(q Query) []int64 {
+func findLegacyOffsets(q legacyQuery) []int64 {
 	type pair struct{ offset, time int64 }
 	pairs := make([]pair, 0, len(q.Segments)+1)
 	for _, s := range q.Segments {
@@ -44,8 +43,8 @@ func Find(q Query) []int64 {
 	}
 	at := len(pairs) - 1
 	switch q.Timestamp {
-	case Latest:
-	case Earliest:
+	case legacyLatest:
+	case legacyEarliest:
 		at = 0
 	default:
 		for at >= 0 && pairs[at].time > q.Timestamp {
