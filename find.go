@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/filter"
-	"tidemark/internal/storage/logsearch"
+	"tidemark/internal/storage/search/filter"
+	"tidemark/internal/storage/search/logsearch"
 	"tidemark/record"
 )
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 	"tidemark/test/golden"
 	"tidemark/test/harness/eventually"

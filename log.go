@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/keyindexer"
+	"tidemark/internal/storage/jobs/keyindexer"
 	"tidemark/record"
 )
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/logdir"
 )
 

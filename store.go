@@ -15,10 +15,10 @@ import (
 
 	"tidemark/internal/config"
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/filecache"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/disk/filecache"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/logdir"
 	"tidemark/vfs"
 )

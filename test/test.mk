@@ -165,14 +165,15 @@ MUTATE = $(GO) run ./test/mutate -seed $(TIDEMARK_SEED) -sample $(SAMPLE) -group
 part-mutants:
 	$(GO) run ./test/mutate -planted
 	$(MUTATE) \
-	  $(addprefix ./internal/storage/,segment commitlog logdir index summary checkpoint producerstate cleaner batchlog) \
-	  $(addprefix ./internal/storage/,filter retentionwarn) \
+	  $(addprefix ./internal/storage/,segment commitlog logdir index index/summary search/filter) \
+	  $(addprefix ./internal/storage/,format/checkpoint format/producerstate format/batchlog jobs/cleaner jobs/retentionwarn) \
 	  $(addprefix ./internal/coordinators/,coordinator group txn share share/sharestate) \
 	  $(addprefix ./internal/cluster/,replica metadata/metalog tiered/tiering)
 	$(MUTATE) -also ./internal/storage/commitlog \
-	  $(addprefix ./internal/storage/,restore validation deletion manifest leaderepoch logstart logview logconfig) \
-	  $(addprefix ./internal/storage/,seals scrub keyindexer upload)
-	$(MUTATE) -also . -also ./internal/observe/web ./internal/storage/logsearch
+	  $(addprefix ./internal/storage/commitlog/,validation logview logconfig internal/deletedfiles internal/manifest internal/logstart) \
+	  $(addprefix ./internal/storage/integrity/,selfheal leaderepoch verification) \
+	  $(addprefix ./internal/storage/,jobs/scrub jobs/keyindexer tier/upload)
+	$(MUTATE) -also . -also ./internal/observe/web ./internal/storage/search/logsearch
 
 part-race:
 	$(GOTEST) -race -tags long ./internal/storage/...

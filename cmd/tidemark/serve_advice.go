@@ -14,7 +14,7 @@ import (
 	"tidemark/internal/broker/listeners"
 	"tidemark/internal/broker/ownership"
 	"tidemark/internal/config"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/logdir"
 	"tidemark/vfs"
 )

@@ -17,7 +17,7 @@ import (
 	"tidemark/internal/broker"
 	"tidemark/internal/broker/ids"
 	"tidemark/internal/config"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/certs"
 	"tidemark/test/harness/must"

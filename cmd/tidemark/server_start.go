@@ -21,7 +21,7 @@ import (
 	"tidemark/internal/broker"
 	"tidemark/internal/config"
 	"tidemark/internal/config/provider"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 )
 
 const (

@@ -17,8 +17,8 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/config"
 	"tidemark/internal/config/provider"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
 

@@ -24,7 +24,7 @@ import (
 	"tidemark/internal/security/quota"
 	"tidemark/internal/serve/server"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/disk/filecache"
 	"tidemark/internal/storage/index"
 )
 

@@ -18,7 +18,7 @@ import (
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/record"
 	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/must"

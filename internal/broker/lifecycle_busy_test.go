@@ -12,7 +12,7 @@ import (
 	"tidemark/internal/cluster/metadata/quorum"
 	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/must"

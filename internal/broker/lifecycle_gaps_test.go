@@ -9,7 +9,7 @@ import (
 
 	"tidemark/internal/broker"
 	"tidemark/internal/cluster/replica"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/eventually"

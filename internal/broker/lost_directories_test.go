@@ -11,7 +11,7 @@ import (
 
 	"tidemark/internal/broker/ids"
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"

@@ -14,7 +14,7 @@ import (
 
 	"tidemark/internal/broker"
 	"tidemark/internal/coordinators/share"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/must"

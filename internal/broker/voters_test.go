@@ -15,7 +15,7 @@ import (
 	"tidemark/internal/broker/ownership"
 	"tidemark/internal/cluster/metadata/metalog"
 	"tidemark/internal/config"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/must"

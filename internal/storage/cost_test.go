@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"tidemark/internal/offline/rawlog"
-	"tidemark/internal/storage/batchlog"
-	"tidemark/internal/storage/cleaner"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/scrub"
+	"tidemark/internal/storage/format/batchlog"
+	"tidemark/internal/storage/jobs/cleaner"
+	"tidemark/internal/storage/jobs/scrub"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"

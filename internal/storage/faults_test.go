@@ -8,8 +8,8 @@ import (
 	"path"
 
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/restore"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/selfheal"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
@@ -38,15 +38,15 @@ func findCorruption(r *replica) error {
 }
 
 func repair(r *replica) error {
-	source := restore.Source{AgreesBelow: oldEnd, Fetch: func(_ context.Context, offset int64) ([]byte, error) {
+	source := selfheal.Source{AgreesBelow: oldEnd, Fetch: func(_ context.Context, offset int64) ([]byte, error) {
 		r.pause.Load().step("fetch", "from another replica")
 		return newRow(offset, oldEpoch).batch(), nil
 	}}
-	return errorOf(r.cleaner.Repair(context.Background(), partition, r.Log, []restore.Source{source}))
+	return errorOf(r.cleaner.Repair(context.Background(), partition, r.Log, []selfheal.Source{source}))
 }
 
 func acceptLoss(r *replica) error {
-	consent := restore.LossConsent{Approve: func(*restore.LossReport) error { return nil }}
+	consent := selfheal.LossConsent{Approve: func(*selfheal.LossReport) error { return nil }}
 	return errorOf(r.cleaner.AcceptLoss(context.Background(), partition, r.Log, nil, consent))
 }
 

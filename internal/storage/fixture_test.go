@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/cleaner"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/restore"
+	"tidemark/internal/storage/integrity/selfheal"
+	"tidemark/internal/storage/jobs/cleaner"
 	"tidemark/test/harness/leaks"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -44,7 +44,7 @@ type replica struct {
 	cleaner  *cleaner.Cleaner
 	pause    atomic.Pointer[pause]
 	logged   strings.Builder
-	backfill *restore.Backfill
+	backfill *selfheal.Backfill
 	// finish, if a job sets it, checks the job's result once the change has ended too.
 	finish func() error
 }

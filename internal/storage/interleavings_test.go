@@ -10,7 +10,7 @@ import (
 	"runtime/debug"
 	"testing"
 
-	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/commitlog/logview"
 	"tidemark/test/harness/must"
 )
 

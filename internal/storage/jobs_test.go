@@ -12,14 +12,14 @@ import (
 	"time"
 
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/keyindexer"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/logview"
-	"tidemark/internal/storage/producerstate"
-	"tidemark/internal/storage/retentionwarn"
-	"tidemark/internal/storage/scrub"
-	"tidemark/internal/storage/seals"
-	"tidemark/internal/storage/upload"
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/format/producerstate"
+	"tidemark/internal/storage/integrity/verification"
+	"tidemark/internal/storage/jobs/keyindexer"
+	"tidemark/internal/storage/jobs/retentionwarn"
+	"tidemark/internal/storage/jobs/scrub"
+	"tidemark/internal/storage/tier/upload"
 	"tidemark/test/harness/leaks"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -38,7 +38,7 @@ type job struct {
 }
 
 var (
-	sealsFile  = path.Ext(seals.File)
+	sealsFile  = path.Ext(verification.File)
 	unverified = []string{sealsFile}
 	unindexed  = []string{sealsFile, layout.OffsetIndex, layout.TimeIndex, layout.TxnIndex}
 	later      = now().Add(2 * time.Hour)

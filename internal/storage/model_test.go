@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/filter"
+	"tidemark/internal/storage/search/filter"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 )

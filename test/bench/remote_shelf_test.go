@@ -13,9 +13,9 @@ import (
 	"strings"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/objects"

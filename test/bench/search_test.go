@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"tidemark/internal/human"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/proc"
 	"tidemark/test/harness/s3test"

@@ -13,7 +13,7 @@ import (
 	"tidemark/internal/broker/ownership"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/test/golden"
 	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/must"

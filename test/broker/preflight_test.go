@@ -20,7 +20,7 @@ import (
 	"tidemark/internal/broker/settings"
 	"tidemark/internal/cluster/metadata/metalog"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/record"
 	"tidemark/test/golden"
 	"tidemark/test/harness/brokertest"

@@ -21,7 +21,7 @@ import (
 	"tidemark/internal/broker"
 	"tidemark/internal/broker/ids"
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/test/golden"
 	"tidemark/test/harness/brokertest"
 )

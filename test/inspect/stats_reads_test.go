@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"tidemark/internal/offline/inspect"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"

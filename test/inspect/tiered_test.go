@@ -6,7 +6,7 @@ import (
 
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
 )

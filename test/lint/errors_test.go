@@ -12,10 +12,11 @@ const handlers = "internal/serve/api"
 // belowHandlers are the packages whose errors may come up to a handler, from the module's root.
 var belowHandlers = []string{
 	"vfs", "record", "internal/kafka/wire", "internal/kafka/protocol", "internal/kafka/metadata",
-	"internal/storage/index", "internal/storage/checkpoint", "internal/storage/producerstate", "internal/storage/segment",
-	"internal/storage/commitlog", "internal/storage/cleaner", "internal/storage/logdir", "internal/security/auth",
+	"internal/storage/index", "internal/storage/format/checkpoint", "internal/storage/format/producerstate",
+	"internal/storage/segment", "internal/storage/commitlog", "internal/storage/jobs/cleaner", "internal/storage/logdir",
+	"internal/security/auth",
 	"internal/config", "internal/cluster/metadata/controller", "internal/cluster/metadata/quorum",
-	"internal/cluster/replica", "internal/storage/restore",
+	"internal/cluster/replica", "internal/storage/integrity/selfheal",
 	"internal/coordinators/group", "internal/coordinators/group/stored", "internal/coordinators/txn",
 	"internal/coordinators/coordinator", "internal/cluster/metadata/active",
 }

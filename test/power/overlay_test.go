@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"tidemark/internal/storage/readpool"
+	"tidemark/internal/storage/disk/readpool"
 	"tidemark/test/harness/blockdev"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/pagecache"

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	server "tidemark/internal/broker"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/test/harness/cluster"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/node"

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/node"
 	"tidemark/test/harness/s3test"

@@ -14,8 +14,8 @@ import (
 
 	"tidemark/internal/offline/rescue"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/test/harness/cluster"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
@@ -79,7 +79,7 @@ func TestReplicaRestoresMissingRecords(t *testing.T) {
 	remove := func(segment int) func(*testing.T, *cluster.Node) error {
 		return func(_ *testing.T, n *cluster.Node) error {
 			return errors.Join(n.RemoveSegments(n.SegmentFiles(topic, 0)[segment:][:1]),
-				n.FS.Remove(n.PartitionFiles(topic, 0, seals.File)[0]),
+				n.FS.Remove(n.PartitionFiles(topic, 0, verification.File)[0]),
 				n.FS.Remove(n.PartitionFiles(topic, 0, checkpoint.LeaderEpochFile)[0]))
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/repair"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
 

@@ -24,7 +24,7 @@ import (
 	"tidemark/internal/base/network"
 	"tidemark/internal/observe/why"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/must"

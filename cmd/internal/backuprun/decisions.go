@@ -8,7 +8,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/backup"
 	"tidemark/internal/offline/backup/cut"
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/record"
 )
 

@@ -11,7 +11,7 @@ import (
 	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/backup/cut"
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/record"
 )
 

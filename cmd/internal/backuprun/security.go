@@ -16,8 +16,8 @@ import (
 	"tidemark/internal/cluster/metadata/metalog"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/backup"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 )
 
 func (p *pass) describeACLs() error {

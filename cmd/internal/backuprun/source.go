@@ -6,8 +6,8 @@ import (
 	"tidemark/cmd/internal/clusterlog"
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/scan"
-	"tidemark/internal/storage/batchlog"
-	"tidemark/internal/storage/filter"
+	"tidemark/internal/storage/format/batchlog"
+	"tidemark/internal/storage/search/filter"
 	"tidemark/record"
 )
 

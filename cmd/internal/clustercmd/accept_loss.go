@@ -19,7 +19,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/kafka/protocol"
-	"tidemark/internal/storage/restore"
+	"tidemark/internal/storage/integrity/selfheal"
 )
 
 const acceptLossHelp = `Accept-loss gives up the corrupt or missing offsets of a partition of which no replica has an
@@ -49,7 +49,7 @@ type lossOptions struct {
 	options
 	partition             partitionID
 	offsets, transactions []string
-	consent               restore.LossConsent
+	consent               selfheal.LossConsent
 }
 
 func acceptLossCommand(env *cli.Env) *cobra.Command {
@@ -90,18 +90,18 @@ func (o *lossOptions) parse() error {
 		if errFirst != nil || errLast != nil || last < first {
 			return fmt.Errorf("--offsets %q is not valid: use the first and the last offset, as in 700-799", text)
 		}
-		o.consent.Offsets = append(o.consent.Offsets, restore.OffsetSpan{First: first, Last: last})
+		o.consent.Offsets = append(o.consent.Offsets, selfheal.OffsetSpan{First: first, Last: last})
 	}
-	slices.SortFunc(o.consent.Offsets, func(a, b restore.OffsetSpan) int { return cmp.Compare(a.First, b.First) })
-	o.consent.Outcomes = map[int64]restore.Outcome{}
+	slices.SortFunc(o.consent.Offsets, func(a, b selfheal.OffsetSpan) int { return cmp.Compare(a.First, b.First) })
+	o.consent.Outcomes = map[int64]selfheal.Outcome{}
 	for _, text := range o.transactions {
 		offset, outcome, _ := strings.Cut(text, "=")
 		first, err := strconv.ParseInt(offset, 10, 64)
-		if err != nil || outcomeEffects[restore.Outcome(outcome)] == "" || o.consent.Outcomes[first] != "" {
+		if err != nil || outcomeEffects[selfheal.Outcome(outcome)] == "" || o.consent.Outcomes[first] != "" {
 			return fmt.Errorf("--transaction %q is not valid: name each transaction once, with abort, commit or continue, "+
 				"as in 650=abort", text)
 		}
-		o.consent.Outcomes[first] = restore.Outcome(outcome)
+		o.consent.Outcomes[first] = selfheal.Outcome(outcome)
 	}
 	if o.apply && len(o.offsets) == 0 {
 		return errors.New("--apply needs --offsets: run the command without --apply to see which offsets are lost")

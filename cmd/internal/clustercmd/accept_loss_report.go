@@ -7,7 +7,7 @@ import (
 
 	"tidemark/internal/human"
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/restore"
+	"tidemark/internal/storage/integrity/selfheal"
 )
 
 const statusPreview = "preview"
@@ -19,16 +19,16 @@ type lossResult struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Leader    int32  `json:"leader"`
-	*restore.LossReport
+	*selfheal.LossReport
 	Warnings []string `json:"warnings,omitempty"`
 	Command  string   `json:"command,omitempty"` // applies a preview
 	Error    string   `json:"error,omitempty"`
 }
 
-var outcomeEffects = map[restore.Outcome]string{
-	restore.Abort:    "hides its earlier records from read_committed consumers",
-	restore.Commit:   "delivers its earlier records",
-	restore.Continue: "leaves the outcome to the producer's next marker",
+var outcomeEffects = map[selfheal.Outcome]string{
+	selfheal.Abort:    "hides its earlier records from read_committed consumers",
+	selfheal.Commit:   "delivers its earlier records",
+	selfheal.Continue: "leaves the outcome to the producer's next marker",
 }
 
 func (o *lossOptions) print(out *output, r lossResult, err error) {
@@ -71,7 +71,7 @@ func (o *lossOptions) printReport(out *output, r *lossResult) {
 	}
 }
 
-func (o *lossOptions) printLost(out *output, leader int32, lost *restore.LostRange) {
+func (o *lossOptions) printLost(out *output, leader int32, lost *selfheal.LostRange) {
 	state := "are lost"
 	if lost.Accepted {
 		state = "were given up"
@@ -87,7 +87,7 @@ func (o *lossOptions) printLost(out *output, leader int32, lost *restore.LostRan
 	for _, t := range lost.Transactions {
 		fact := "it may have ended in these offsets, and no later marker exists"
 		switch {
-		case t.Known && t.Outcome == restore.Abort:
+		case t.Known && t.Outcome == selfheal.Abort:
 			fact = "it was aborted in these offsets, and stays aborted"
 		case t.Known:
 			fact = "it continues after these offsets"
@@ -123,7 +123,7 @@ func (o *lossOptions) warnings(r *lossResult) (all []string) {
 			add("the topic is internal, so groups or transactions can return to an earlier state")
 		}
 		for _, t := range lost.Transactions {
-			if !t.Known && t.Outcome != restore.Abort && (t.Outcome == restore.Commit || t.NextMarker != restore.Abort) {
+			if !t.Known && t.Outcome != selfheal.Abort && (t.Outcome == selfheal.Commit || t.NextMarker != selfheal.Abort) {
 				add("with %d=%s, consumers get aborted records if that transaction was aborted in the lost offsets",
 					t.FirstOffset, t.Outcome)
 			}
@@ -144,9 +144,9 @@ func (o *lossOptions) warnings(r *lossResult) (all []string) {
 }
 
 // applyCommand never adds --ignore-unavailable by itself.
-func (o *lossOptions) applyCommand(report *restore.LossReport) string {
+func (o *lossOptions) applyCommand(report *selfheal.LossReport) string {
 	command := o.suggest("cluster accept-loss", o.bootstrap).Flag("--topic", o.partition.Topic).
-		Flag("--partition", o.partition.Partition).Flag("--offsets", restore.FormatSpans(report.Spans()))
+		Flag("--partition", o.partition.Partition).Flag("--offsets", selfheal.FormatSpans(report.Spans()))
 	listed := map[int64]bool{}
 	for _, lost := range report.Lost {
 		for _, t := range lost.Transactions {

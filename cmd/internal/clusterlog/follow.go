@@ -11,7 +11,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/filter"
+	"tidemark/internal/storage/search/filter"
 )
 
 const (

@@ -10,10 +10,10 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/scan"
-	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/filter"
-	"tidemark/internal/storage/logsearch"
+	"tidemark/internal/storage/format/batchlog"
+	"tidemark/internal/storage/search/filter"
+	"tidemark/internal/storage/search/logsearch"
 	"tidemark/record"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/record"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/batchlog"
-	"tidemark/internal/storage/filter"
+	"tidemark/internal/storage/format/batchlog"
+	"tidemark/internal/storage/search/filter"
 	"tidemark/record"
 )
 

@@ -16,7 +16,7 @@ import (
 	"tidemark/cmd/internal/logformat"
 	"tidemark/internal/broker"
 	"tidemark/internal/config"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 )
 
 func (c *commands) start(ctx context.Context, edited string) error {

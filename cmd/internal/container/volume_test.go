@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/proc"
 	"tidemark/test/harness/repo"

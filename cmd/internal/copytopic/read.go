@@ -8,7 +8,7 @@ import (
 	"tidemark/cmd/internal/clusterlog"
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/scan"
-	"tidemark/internal/storage/filter"
+	"tidemark/internal/storage/search/filter"
 	"tidemark/record"
 )
 

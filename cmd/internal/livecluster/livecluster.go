@@ -19,7 +19,7 @@ import (
 	"tidemark/internal/base/await"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/offline/verifybucket"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/tier/state"
 )
 

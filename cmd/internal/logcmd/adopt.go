@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/internal/offline/rescue"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
 

@@ -17,7 +17,7 @@ import (
 	"tidemark/internal/human"
 	"tidemark/internal/offline/indexstats"
 	"tidemark/internal/offline/inspect"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/pagecache"

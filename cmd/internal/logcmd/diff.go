@@ -11,7 +11,7 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 )
 
 const diffHelp = `Diff compares two replicas or copies and shows the first offset at which each partition

@@ -12,7 +12,7 @@ import (
 	"tidemark/internal/human"
 	"tidemark/internal/offline/export"
 	"tidemark/internal/security/secretfile"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 )
 
 const exportHelp = `Export copies a range of each partition into a new partition directory. It copies entire

@@ -12,7 +12,7 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/observe/timeline"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 )
 
 const histogramHelp = `Histogram prints how much was written to each topic per minute, hour or day, like the chart on

@@ -18,7 +18,7 @@ import (
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 )
 
 const listHelp = `Ls shows the offsets, sizes, timestamps and compression codecs of each partition and,

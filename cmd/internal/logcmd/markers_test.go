@@ -13,7 +13,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/inspect"
-	"tidemark/internal/storage/summary"
+	"tidemark/internal/storage/index/summary"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 )
 

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/test/golden"
 	"tidemark/test/harness/must"

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/batchlog"
-	"tidemark/internal/storage/cleaner"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/keyindexer"
+	"tidemark/internal/storage/format/batchlog"
+	"tidemark/internal/storage/jobs/cleaner"
+	"tidemark/internal/storage/jobs/keyindexer"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/record"
 	"tidemark/test/harness/must"

@@ -9,7 +9,7 @@ import (
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/mount"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/internal/storage/tier/objects"

@@ -12,7 +12,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/offline/verify"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/test/golden"
 )
 

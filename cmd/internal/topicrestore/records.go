@@ -8,8 +8,8 @@ import (
 	"tidemark/cmd/internal/copytopic"
 	"tidemark/internal/offline/backup"
 	"tidemark/internal/offline/scan"
-	"tidemark/internal/storage/batchlog"
-	"tidemark/internal/storage/filter"
+	"tidemark/internal/storage/format/batchlog"
+	"tidemark/internal/storage/search/filter"
 	"tidemark/record"
 )
 

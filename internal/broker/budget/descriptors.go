@@ -7,7 +7,7 @@ import (
 
 	"tidemark/internal/broker/scheduler"
 	"tidemark/internal/serve/server"
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/disk/filecache"
 	"tidemark/vfs"
 )
 

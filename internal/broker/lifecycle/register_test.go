@@ -17,7 +17,7 @@ import (
 	"tidemark/internal/cluster/metadata/controller"
 	"tidemark/internal/config"
 	"tidemark/internal/security/auth"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/logdir"
 	"tidemark/vfs"
 )

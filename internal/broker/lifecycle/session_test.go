@@ -15,7 +15,7 @@ import (
 	"tidemark/internal/cluster/metadata/quorum"
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/config"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/logdir"
 	"tidemark/test/harness/proc"
 	"tidemark/vfs"

@@ -6,8 +6,8 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/logdir"
 )
 

@@ -11,8 +11,8 @@ import (
 	"tidemark/internal/broker/ids"
 	"tidemark/internal/cluster/metadata/metalog"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
 

@@ -8,7 +8,7 @@ import (
 	"tidemark/internal/cluster/metadata/quorum"
 	"tidemark/internal/config"
 	"tidemark/internal/human/shell"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/logdir"
 )
 

@@ -9,8 +9,8 @@ import (
 	"tidemark/internal/config"
 	"tidemark/internal/human"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/format/checkpoint"
 )
 
 // CheckTiered rejects log directories with tiered topics if no usable remote storage is configured.

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 
 	"tidemark/internal/offline/backup"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 )
 
 // addBackup takes the topic configs from a backup. It also marks the partitions that have indexes as closed cleanly,

@@ -12,9 +12,9 @@ import (
 	"tidemark/internal/human"
 	"tidemark/internal/human/shell"
 	"tidemark/internal/offline/mount"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/internal/storage/tier/connect"
 )

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 
 	"tidemark/internal/config"
-	"tidemark/internal/storage/cleaner"
+	"tidemark/internal/storage/jobs/cleaner"
 	"tidemark/internal/storage/logdir"
 )
 

@@ -13,8 +13,8 @@ import (
 	"tidemark/internal/cluster/tiered/tiering"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
 

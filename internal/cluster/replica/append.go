@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/record"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/restore"
+	"tidemark/internal/storage/integrity/selfheal"
 )
 
 // A leader assumes that a follower has every record below its fetch offset. A follower whose log may lack some
@@ -90,7 +90,7 @@ func (p *Partition) beginBackfill(at fetchPosition, leaderStart int64) error {
 // backfill stores a response for a missing range. It commits a complete range without the partition's lock, because
 // that reads the log.
 func (p *Partition) backfill(at fetchPosition, d fetchedData) error {
-	var fetched *restore.Backfill
+	var fetched *selfheal.Backfill
 	var log *commitlog.Log
 	_, err := p.rewrite(at, func() error {
 		p.lag.Store(max(d.highWatermark-at.end, 1))
@@ -123,7 +123,7 @@ func (p *Partition) backfill(at fetchPosition, d fetchedData) error {
 // diverging offset follows.
 func (p *Partition) abortBackfill(cause error) error {
 	p.cancelBackfill()
-	diverged, ok := errors.AsType[*restore.DivergedError](cause)
+	diverged, ok := errors.AsType[*selfheal.DivergedError](cause)
 	if !ok {
 		return cause
 	}

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"

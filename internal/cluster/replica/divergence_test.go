@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/vfs"
 )
 

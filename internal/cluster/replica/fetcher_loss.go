@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/kafka/protocol"
-	"tidemark/internal/storage/restore"
+	"tidemark/internal/storage/integrity/selfheal"
 )
 
-// fetchOrExplain is like fetch, but returns a *restore.NoCopyError if the peer certainly lacks the offset.
+// fetchOrExplain is like fetch, but returns a *selfheal.NoCopyError if the peer certainly lacks the offset.
 func (peer *repairPeer) fetchOrExplain(ctx context.Context, offset int64) ([]byte, error) {
 	data, err := peer.fetch(ctx, offset)
 	switch {
@@ -23,7 +23,7 @@ func (peer *repairPeer) fetchOrExplain(ctx context.Context, offset int64) ([]byt
 	case peer.unreachable != nil:
 		return nil, fmt.Errorf("it cannot be reached: %w", err)
 	case errors.Is(err, peerError(kerr.CorruptMessage.Code)):
-		return nil, &restore.NoCopyError{Until: offset + 1, Reason: "its copy is corrupt too"}
+		return nil, &selfheal.NoCopyError{Until: offset + 1, Reason: "its copy is corrupt too"}
 	}
 	e, ok := peer.describe(ctx)
 	if !ok {
@@ -33,13 +33,13 @@ func (peer *repairPeer) fetchOrExplain(ctx context.Context, offset int64) ([]byt
 	case !ok:
 		return nil, err
 	case offset >= e.End:
-		return nil, &restore.NoCopyError{Until: math.MaxInt64, Reason: fmt.Sprint("its log ends at offset ", e.End)}
+		return nil, &selfheal.NoCopyError{Until: math.MaxInt64, Reason: fmt.Sprint("its log ends at offset ", e.End)}
 	case offset < e.Start:
-		return nil, &restore.NoCopyError{Until: e.Start, Reason: fmt.Sprint("its log starts at offset ", e.Start)}
+		return nil, &selfheal.NoCopyError{Until: e.Start, Reason: fmt.Sprint("its log starts at offset ", e.Start)}
 	}
 	for _, d := range e.Damaged {
 		if d.First <= offset && offset <= d.Last {
-			return nil, &restore.NoCopyError{Until: d.Last + 1, Reason: "its copy is corrupt or missing too"}
+			return nil, &selfheal.NoCopyError{Until: d.Last + 1, Reason: "its copy is corrupt or missing too"}
 		}
 	}
 	return nil, err

@@ -25,7 +25,7 @@ type repairPeer struct {
 	partition   *Partition
 	id          int32
 	leaderEpoch int32
-	agreesBelow int64 // see restore.Source
+	agreesBelow int64 // see selfheal.Source
 
 	conn        Conn
 	unreachable error // the attempt does not wait for this peer again

@@ -11,8 +11,8 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/tier"
 )
 

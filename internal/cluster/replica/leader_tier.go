@@ -1,9 +1,9 @@
 package replica
 
 import (
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/record"
 )
 

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/record"
 	"tidemark/vfs/faultfs"
 )

@@ -5,14 +5,14 @@ import (
 	"errors"
 
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/restore"
+	"tidemark/internal/storage/integrity/selfheal"
 )
 
 // Extent says which offsets a replica has, which the error of a fetch does not.
 type Extent struct {
-	Start   int64                `json:"start"`
-	End     int64                `json:"end"`
-	Damaged []restore.OffsetSpan `json:"damaged"`
+	Start   int64                 `json:"start"`
+	End     int64                 `json:"end"`
+	Damaged []selfheal.OffsetSpan `json:"damaged"`
 }
 
 // Extent describes the local log, including its uncommitted records. It returns the errors of [Partition.Log].
@@ -23,7 +23,7 @@ func (p *Partition) Extent() (Extent, error) {
 	}
 	e := Extent{Start: log.LocalStartOffset(), End: log.EndOffset()}
 	for _, c := range log.CorruptRanges() {
-		e.Damaged = append(e.Damaged, restore.OffsetSpan{First: c.From, Last: c.To - 1})
+		e.Damaged = append(e.Damaged, selfheal.OffsetSpan{First: c.From, Last: c.To - 1})
 	}
 	return e, nil
 }
@@ -31,10 +31,10 @@ func (p *Partition) Extent() (Extent, error) {
 // maxPreviews limits the repetitions of a preview during which the log changes.
 const maxPreviews = 3
 
-// PreviewLoss runs [restore.Restorer.PreviewLoss] on the leader. It also returns the errors of [Partition.Leading].
-func (m *Manager) PreviewLoss(ctx context.Context, p *Partition, c restore.LossConsent,
-) (report *restore.LossReport, err error) {
-	err = m.withLossSources(p, func(log *commitlog.Log, sources []restore.Source) error {
+// PreviewLoss runs [selfheal.Restorer.PreviewLoss] on the leader. It also returns the errors of [Partition.Leading].
+func (m *Manager) PreviewLoss(ctx context.Context, p *Partition, c selfheal.LossConsent,
+) (report *selfheal.LossReport, err error) {
+	err = m.withLossSources(p, func(log *commitlog.Log, sources []selfheal.Source) error {
 		for range maxPreviews {
 			if report, err = log.Restorer().PreviewLoss(ctx, sources, c); !errors.Is(err, commitlog.ErrChanged) {
 				break
@@ -45,11 +45,11 @@ func (m *Manager) PreviewLoss(ctx context.Context, p *Partition, c restore.LossC
 	return report, err
 }
 
-// AcceptLoss runs [restore.Restorer.AcceptLoss] on the leader. The other replicas get the result with their next
+// AcceptLoss runs [selfheal.Restorer.AcceptLoss] on the leader. The other replicas get the result with their next
 // fetch or repair. It also returns the errors of [Partition.Leading].
-func (m *Manager) AcceptLoss(ctx context.Context, p *Partition, c restore.LossConsent,
-) (report *restore.LossReport, err error) {
-	err = m.withLossSources(p, func(log *commitlog.Log, sources []restore.Source) error {
+func (m *Manager) AcceptLoss(ctx context.Context, p *Partition, c selfheal.LossConsent,
+) (report *selfheal.LossReport, err error) {
+	err = m.withLossSources(p, func(log *commitlog.Log, sources []selfheal.Source) error {
 		report, err = m.opts.Dirs.Cleaner().AcceptLoss(ctx, p.Name(), log, sources, c)
 		p.notify()
 		p.scheduleRepair()
@@ -58,16 +58,16 @@ func (m *Manager) AcceptLoss(ctx context.Context, p *Partition, c restore.LossCo
 	return report, err
 }
 
-func (m *Manager) withLossSources(p *Partition, use func(*commitlog.Log, []restore.Source) error) error {
+func (m *Manager) withLossSources(p *Partition, use func(*commitlog.Log, []selfheal.Source) error) error {
 	leader, err := p.Leading()
 	if err != nil {
 		return err
 	}
-	var sources []restore.Source
+	var sources []selfheal.Source
 	if m.cluster != nil {
 		for _, peer := range m.cluster.repairPeers(p) {
 			defer peer.close()
-			sources = append(sources, restore.Source{Broker: peer.id, AgreesBelow: peer.agreesBelow,
+			sources = append(sources, selfheal.Source{Broker: peer.id, AgreesBelow: peer.agreesBelow,
 				Fetch: peer.fetchOrExplain})
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"tidemark/internal/base/await"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/restore"
+	"tidemark/internal/storage/integrity/selfheal"
 )
 
 // A hole in the leader's log stops consumers and followers. It does not wait for an operator if the loss is already
@@ -31,7 +31,7 @@ type decidedLoss struct {
 
 func (d decidedLoss) includes(h commitlog.Hole) bool { return h.Discarded || len(d.passedOver) > 0 }
 
-func (d decidedLoss) approve(report *restore.LossReport) error {
+func (d decidedLoss) approve(report *selfheal.LossReport) error {
 	if len(report.Lost) == 0 {
 		return errors.New("other replicas have the records")
 	}
@@ -97,10 +97,10 @@ func (r *replication) giveUpHoles(p *Partition, log *commitlog.Log, schedule *gi
 	if !slices.ContainsFunc(loss.holes, loss.includes) || slices.ContainsFunc(p.absentReplicas(r.image.Load()), awaited) {
 		return
 	}
-	err := r.manager.withLossSources(p, func(log *commitlog.Log, sources []restore.Source) error {
+	err := r.manager.withLossSources(p, func(log *commitlog.Log, sources []selfheal.Source) error {
 		defer p.notify()
 		_, err := r.manager.opts.Dirs.Cleaner().AcceptLoss(r.ctx, p.Name(), log, sources,
-			restore.LossConsent{Approve: loss.approve})
+			selfheal.LossConsent{Approve: loss.approve})
 		return err
 	})
 	if err != nil {

@@ -4,11 +4,11 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/restore"
+	"tidemark/internal/storage/integrity/selfheal"
 )
 
 func TestLeaderGivesUpOnlyDecidedLosses(t *testing.T) {
-	span := restore.OffsetSpan{First: 10, Last: 19}
+	span := selfheal.OffsetSpan{First: 10, Last: 19}
 	discarded, removed := []commitlog.Hole{{OffsetSpan: span, Discarded: true}}, []commitlog.Hole{{OffsetSpan: span}}
 	for name, c := range map[string]struct {
 		loss              decidedLoss
@@ -21,8 +21,8 @@ func TestLeaderGivesUpOnlyDecidedLosses(t *testing.T) {
 		"another replica passed over": {decidedLoss{removed, []int32{3}}, true, false},
 		"corruption outside a hole":   {decidedLoss{nil, []int32{2}}, false, false},
 	} {
-		err := c.loss.approve(&restore.LossReport{Lost: []*restore.LostRange{
-			{OffsetSpan: span, Replicas: []restore.ReplicaResponse{{Broker: 2, Unavailable: c.unavailable}}}}})
+		err := c.loss.approve(&selfheal.LossReport{Lost: []*selfheal.LostRange{
+			{OffsetSpan: span, Replicas: []selfheal.ReplicaResponse{{Broker: 2, Unavailable: c.unavailable}}}}})
 		if (err == nil) != c.want {
 			t.Errorf("%s: got error %v, want approval: %t", name, err, c.want)
 		}

@@ -8,13 +8,13 @@ import (
 	"testing"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/filecache"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/disk/filecache"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/verification"
+	"tidemark/internal/storage/jobs/scrub"
 	"tidemark/internal/storage/logdir"
-	"tidemark/internal/storage/scrub"
-	"tidemark/internal/storage/seals"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
@@ -80,12 +80,12 @@ var losses = []struct {
 	{"first segment", false, func(f partitionDir) { f.remove(f.path(0, "")) }},
 	{"first segment, seals and epochs", false, func(f partitionDir) {
 		f.remove(f.path(0, ""))
-		f.remove("/data/a-0/" + seals.File)
+		f.remove("/data/a-0/" + verification.File)
 		f.remove("/data/a-0/" + checkpoint.LeaderEpochFile)
 	}},
 	{"middle segment and seals", false, func(f partitionDir) {
 		f.remove(f.path(1, ""))
-		f.remove("/data/a-0/" + seals.File)
+		f.remove("/data/a-0/" + verification.File)
 	}},
 	{"repaired last segment", false, func(f partitionDir) {
 		f.change(-1, func(b []byte) []byte { return b[len(halved(b)):] })

@@ -14,8 +14,8 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/disk/readpool"
 	"tidemark/internal/storage/logdir"
-	"tidemark/internal/storage/readpool"
 )
 
 // TopicConfig has the configs of a topic that its partitions use.

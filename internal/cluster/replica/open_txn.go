@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/producerstate"
 )
 
 var errTxnChanged = errors.New("the transaction has ended or continued in the meantime")

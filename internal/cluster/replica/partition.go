@@ -8,9 +8,9 @@ import (
 	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/disk/readpool"
+	"tidemark/internal/storage/integrity/selfheal"
 	"tidemark/internal/storage/logdir"
-	"tidemark/internal/storage/readpool"
-	"tidemark/internal/storage/restore"
 )
 
 // NoEpoch means that the caller does not know the leader epoch, which disables the epoch check.
@@ -53,7 +53,7 @@ type Partition struct {
 	unchecked bool
 	// mayLackRecords means that a follower must not fetch at its log end yet; see backfill.go.
 	mayLackRecords bool
-	filling        *restore.Backfill // the missing range that it is fetching, or nil
+	filling        *selfheal.Backfill // the missing range that it is fetching, or nil
 	// acknowledgedEnd is the offset below which this broker may have acknowledged uncommitted records with acks=1, in
 	// this run or an earlier one. Access requires hwMu, or mu for writing.
 	acknowledgedEnd int64

@@ -2,7 +2,7 @@ package replica
 
 import (
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/readpool"
+	"tidemark/internal/storage/disk/readpool"
 )
 
 // The limits of the read-ahead. The one per fetch keeps a consumer of many partitions from evicting its own read-ahead.

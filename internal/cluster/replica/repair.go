@@ -9,7 +9,7 @@ import (
 
 	"tidemark/internal/base/await"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/restore"
+	"tidemark/internal/storage/integrity/selfheal"
 )
 
 const (
@@ -166,9 +166,9 @@ func (r *replication) repairFromPeers(p *Partition, log *commitlog.Log) (fetched
 		return 0, nil
 	}
 	p.skipDeletedHoles(r.ctx, log, peers)
-	var sources []restore.Source
+	var sources []selfheal.Source
 	for _, peer := range peers {
-		sources = append(sources, restore.Source{Broker: peer.id, AgreesBelow: peer.agreesBelow, Fetch: peer.fetch})
+		sources = append(sources, selfheal.Source{Broker: peer.id, AgreesBelow: peer.agreesBelow, Fetch: peer.fetch})
 	}
 	repaired, err := r.manager.opts.Dirs.Cleaner().Repair(r.ctx, p.Name(), log, sources)
 	for _, peer := range peers {

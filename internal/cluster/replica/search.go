@@ -6,7 +6,7 @@ import (
 
 	"tidemark/internal/base/await"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/logsearch"
+	"tidemark/internal/storage/search/logsearch"
 )
 
 // RangeQuery is a consumer's request for the offset ranges that may match a search.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"tidemark/internal/security/quota"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/tier"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/commitlog/logview"
 )
 
 // absentDuringCompaction returns broker 2 after an absence in which the others have removed their second segment. Like

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/record"
 )
 

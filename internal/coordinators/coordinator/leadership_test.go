@@ -13,8 +13,8 @@ import (
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/logdir"
-	"tidemark/internal/storage/producerstate"
 	"tidemark/record"
 	"tidemark/vfs"
 )

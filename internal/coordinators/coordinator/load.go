@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/record"
 )
 

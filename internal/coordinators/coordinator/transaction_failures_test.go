@@ -11,7 +11,7 @@ import (
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/producerstate"
 )
 
 const transactionTimeout = 10 * time.Second

@@ -10,7 +10,7 @@ import (
 
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/producerstate"
 )
 
 // transactionShard is one partition of __transaction_state. It implements [Shard].

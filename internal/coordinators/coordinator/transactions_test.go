@@ -13,7 +13,7 @@ import (
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/producerstate"
 )
 
 // dataPartition is a partition that producers write to: what it holds, and what it knows of each producer.

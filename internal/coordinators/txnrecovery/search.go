@@ -6,7 +6,7 @@ import (
 
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/coordinators/txn"
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/record"
 )
 

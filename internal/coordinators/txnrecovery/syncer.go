@@ -12,7 +12,7 @@ import (
 	"tidemark/internal/cluster/noderpc"
 	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/producerstate"
 )
 
 const askSync noderpc.Kind[[]syncRequest, syncResponse] = "txn-sync"

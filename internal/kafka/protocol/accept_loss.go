@@ -17,7 +17,7 @@ const AcceptLossSoftware = "tidemark-accept-loss"
 // LossStep says what an [AcceptLossRequest] is for.
 type LossStep int8
 
-// A client sends the first two steps to the leader, with a restore.LossConsent, and gets a restore.LossReport.
+// A client sends the first two steps to the leader, with a selfheal.LossConsent, and gets a selfheal.LossReport.
 const (
 	LossPreview LossStep = iota
 	LossApply

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"tidemark/internal/storage/cleaner"
+	"tidemark/internal/storage/jobs/cleaner"
 )
 
 var (

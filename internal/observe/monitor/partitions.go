@@ -7,7 +7,7 @@ import (
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/observe/survey"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/scrub"
+	"tidemark/internal/storage/jobs/scrub"
 )
 
 var (

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/disk/filecache"
 	"tidemark/internal/storage/index"
 )
 

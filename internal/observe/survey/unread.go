@@ -10,7 +10,7 @@ import (
 	"tidemark/internal/cluster/noderpc"
 	"tidemark/internal/coordinators/group"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/logsearch"
+	"tidemark/internal/storage/search/logsearch"
 )
 
 // askLags is the second round of a survey, in which the brokers compare committed offsets with their logs.

@@ -12,8 +12,8 @@ import (
 
 	"tidemark/internal/offline/indexstats"
 	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
 

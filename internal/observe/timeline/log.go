@@ -12,7 +12,7 @@ import (
 	"tidemark/internal/offline/indexstats"
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 )
 
 // Log is a snapshot of a log with the time range of each segment.

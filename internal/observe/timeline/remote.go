@@ -8,7 +8,7 @@ import (
 	"io/fs"
 	"sort"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 )
 
 // The time range of a remote segment is estimated from its metadata, which has its offsets, size and largest timestamp.

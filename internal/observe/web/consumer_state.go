@@ -7,7 +7,7 @@ import (
 
 	"tidemark/internal/observe/survey"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/logsearch"
+	"tidemark/internal/storage/search/logsearch"
 )
 
 // groupPositions holds the committed offsets in the selected partitions.
@@ -115,6 +115,6 @@ func (v *view) stableOffset(ctx context.Context, p *loadedPartition) *stableOffs
 	if s := p.timeline.SegmentAt(offset); s != nil && s.MetadataOnly() && !v.inReport() {
 		return &stableOffset{*t, p.ID, s.To}
 	}
-	r, _ := logsearch.NextUnread(ctx, p.timeline.Reader, offset, p.HighWatermark, v.memory) // an error leaves the time unknown
+	r, _ := logsearch.NextUnread(ctx, p.timeline.Reader, offset, p.HighWatermark, v.memory) // an error leaves no time
 	return &stableOffset{*t, p.ID, max(r.Timestamp, unset)}
 }

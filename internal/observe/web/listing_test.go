@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"

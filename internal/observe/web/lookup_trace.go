@@ -7,8 +7,8 @@ import (
 
 	"tidemark/internal/observe/timeline"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/logsearch"
-	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/search/logsearch"
 )
 
 // lookupTrace shows the steps of an actual timestamp lookup for the selected time.

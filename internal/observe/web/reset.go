@@ -10,7 +10,7 @@ import (
 	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/observe/survey"
-	"tidemark/internal/storage/logsearch"
+	"tidemark/internal/storage/search/logsearch"
 )
 
 // resetPanel shows the command that resets a group's offsets to the selected time. The web UI itself changes nothing.

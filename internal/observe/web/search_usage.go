@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"tidemark/internal/storage/logsearch"
+	"tidemark/internal/storage/search/logsearch"
 )
 
 // usage describes what a search has read. It does not count segments, because many steps may visit the same one.

@@ -16,7 +16,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/schemas"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/keyindexer"
+	"tidemark/internal/storage/jobs/keyindexer"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"

@@ -9,7 +9,7 @@ import (
 	"tidemark/internal/observe/timeline"
 	"tidemark/internal/offline/indexstats"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/logsearch"
+	"tidemark/internal/storage/search/logsearch"
 )
 
 // topicPart is what one broker contributes to a topic's page. It holds no records and no markup.

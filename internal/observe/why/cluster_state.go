@@ -12,7 +12,7 @@ import (
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/serve/incident"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 )
 
 // These rules find what keeps a consumer from reading its next record.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"io"
 
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/record"
 	"tidemark/vfs"
 )

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 )
 
 // storedCopy is the directory of a copy.

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"tidemark/internal/offline/scan"
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/record"
 )
 

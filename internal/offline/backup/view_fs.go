@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
 

@@ -8,13 +8,13 @@ import (
 	"sync"
 	"time"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/producerstate"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/index/summary"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/internal/storage/segment"
-	"tidemark/internal/storage/summary"
 	"tidemark/vfs"
 )
 
@@ -102,7 +102,7 @@ func (b *logBuilder) finish() (viewFiles, error) {
 		metadata[i] = segment.Metadata{SizeBytes: seal.SizeBytes, NextBase: next, Largest: seal.Largest, Sealed: true,
 			NoAborts: !seal.Aborts, ModifiedNs: b.files[layout.FileName(seal.BaseOffset, layout.Log)].modified.UnixNano()}
 	}
-	b.files.add(seals.File, seals.Encode(b.seals, metadata))
+	b.files.add(verification.File, verification.Encode(b.seals, metadata))
 	b.files.add(checkpoint.LeaderEpochFile, checkpoint.FormatEpochs(b.epochs))
 	// Readers need only the producers that have an open transaction.
 	producers := producerstate.New(producerstate.Options{ExpirationMs: math.MaxInt64}, nil)

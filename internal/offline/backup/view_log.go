@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/batchlog"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/batchlog"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 )

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/logdir"
 	"tidemark/vfs"
 )

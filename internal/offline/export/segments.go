@@ -12,8 +12,8 @@ import (
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/record"
 	"tidemark/vfs"
 )

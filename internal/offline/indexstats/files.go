@@ -10,9 +10,9 @@ import (
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/disk/filecache"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
 

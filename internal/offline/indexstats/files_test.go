@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"tidemark/internal/offline/rawlog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/disk/filecache"
 )
 
 var pageSize = int64(os.Getpagesize())

@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"tidemark/internal/offline/rawlog"
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/record"
 )
 

@@ -8,8 +8,8 @@ import (
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/record"
 	"tidemark/vfs"
 )

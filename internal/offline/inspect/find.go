@@ -7,8 +7,8 @@ import (
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/logsearch"
-	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/search/logsearch"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )

@@ -6,7 +6,7 @@ import (
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/logsearch"
+	"tidemark/internal/storage/search/logsearch"
 	"tidemark/record"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/logsearch"
+	"tidemark/internal/storage/search/logsearch"
 	"tidemark/record"
 )
 

@@ -13,9 +13,9 @@ import (
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/logsearch"
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/format/producerstate"
+	"tidemark/internal/storage/search/logsearch"
 	"tidemark/record"
 	"tidemark/vfs"
 )

@@ -11,9 +11,9 @@ import (
 	"tidemark/internal/offline/indexstats"
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/logsearch"
+	"tidemark/internal/storage/search/logsearch"
 	"tidemark/record"
 )
 

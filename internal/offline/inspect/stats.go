@@ -7,7 +7,7 @@ import (
 	"tidemark/internal/offline/indexstats"
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/internal/storage/index"
 	"tidemark/record"
 	"tidemark/vfs"

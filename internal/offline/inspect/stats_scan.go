@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 
 	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 	"tidemark/record"
 )
 

@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"syscall"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )

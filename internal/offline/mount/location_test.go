@@ -7,7 +7,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/mount"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/catalog"

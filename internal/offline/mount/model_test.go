@@ -17,7 +17,7 @@ import (
 	"tidemark/internal/offline/target"
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/internal/storage/tier/state"

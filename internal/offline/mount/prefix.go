@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/internal/storage/tier/objects"
 	"tidemark/internal/storage/tier/state"

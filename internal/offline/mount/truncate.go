@@ -7,9 +7,9 @@ import (
 	"io"
 	"sort"
 
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )

@@ -17,7 +17,7 @@ import (
 	"sync"
 	"syscall"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
 

@@ -3,7 +3,7 @@ package rawlog
 import (
 	"errors"
 
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/internal/storage/index"
 	"tidemark/record"
 	"tidemark/vfs"

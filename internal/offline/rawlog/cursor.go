@@ -5,7 +5,7 @@ import (
 	"io/fs"
 	"slices"
 
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/internal/storage/index"
 	"tidemark/record"
 	"tidemark/vfs"

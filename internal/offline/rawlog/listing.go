@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 	"slices"
 
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )
@@ -116,7 +116,7 @@ func IsUnnumberedFile(name string) bool {
 		return true
 	}
 	switch name {
-	case checkpoint.LeaderEpochFile, checkpoint.PartitionMetadataFile, seals.File, layout.QuorumStateFile,
+	case checkpoint.LeaderEpochFile, checkpoint.PartitionMetadataFile, verification.File, layout.QuorumStateFile,
 		layout.MetadataCommitFile, layout.MetadataRepairFile:
 		return true
 	}

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 
 	"tidemark/internal/kafka"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/producerstate"
 	"tidemark/record"
 	"tidemark/vfs"
 )

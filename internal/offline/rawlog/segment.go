@@ -6,9 +6,9 @@ import (
 	"sort"
 	"strings"
 
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
 

@@ -3,7 +3,7 @@ package rawlog
 import (
 	"slices"
 
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/record"
 	"tidemark/vfs"
 )

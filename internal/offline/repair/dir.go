@@ -6,7 +6,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/offline/verify"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/vfs"
 )
 

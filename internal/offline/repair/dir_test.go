@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"tidemark/internal/offline/verify"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/test/harness/offlinetest"
 	"tidemark/test/harness/trial"
 	"tidemark/vfs"

@@ -10,9 +10,9 @@ import (
 
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/verify"
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/disk/filecache"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/vfs"

@@ -13,9 +13,9 @@ import (
 
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/verify"
-	"tidemark/internal/storage/batchlog"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/batchlog"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/vfs"

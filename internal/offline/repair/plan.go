@@ -8,10 +8,10 @@ import (
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/offline/verify"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/vfs"
 )
 
@@ -92,10 +92,10 @@ func (p *partitionPlan) make() (err error) {
 
 // planSeals adds a first step that removes the verification records (seals), which the repair makes stale.
 func (p *partitionPlan) planSeals() {
-	if len(p.steps) == 0 || !slices.Contains(p.listing.Others, seals.File) {
+	if len(p.steps) == 0 || !slices.Contains(p.listing.Others, verification.File) {
 		return
 	}
-	name := p.path(seals.File)
+	name := p.path(verification.File)
 	p.steps = slices.Insert(p.steps, 0, step{
 		action: Action{File: name, What: "remove it; the broker recreates it"},
 		do:     func(fsys vfs.FS) error { return RemoveDurably(fsys, name) },

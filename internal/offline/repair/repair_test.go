@@ -11,9 +11,9 @@ import (
 
 	"tidemark/internal/offline/repair"
 	"tidemark/internal/offline/verify"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/test/golden"
 	"tidemark/test/harness/offlinetest"
 	"tidemark/test/harness/trial"
@@ -221,7 +221,7 @@ func TestRepairLogDir(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		sealsFile := filepath.Join(dir, seals.File)
+		sealsFile := filepath.Join(dir, verification.File)
 		if err := vfs.WriteFileAtomic(fsys, sealsFile, []byte("of segments as they were")); err != nil {
 			t.Fatal(err)
 		}

@@ -8,8 +8,8 @@ import (
 	"sync"
 
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )

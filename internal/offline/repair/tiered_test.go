@@ -7,7 +7,7 @@ import (
 
 	"tidemark/internal/offline/repair"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
 )

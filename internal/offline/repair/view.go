@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"sort"
 
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/vfs"
 )
 

@@ -10,8 +10,8 @@ import (
 	"tidemark/internal/cluster/metadata/metalog"
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/repair"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 )

@@ -7,8 +7,8 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 )
 
 // newMetadata returns the records of a cluster that has only the new node. It also plans the directories that this

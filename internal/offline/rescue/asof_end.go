@@ -7,8 +7,8 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/batchlog"
-	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/record"
 )
 

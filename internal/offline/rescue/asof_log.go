@@ -5,8 +5,8 @@ import (
 	"math"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 )
 
 // Partition describes a log in the result of AsOf.

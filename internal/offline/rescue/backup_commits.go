@@ -7,7 +7,7 @@ import (
 	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/coordinators/share/sharestate"
 	"tidemark/internal/offline/backup"
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/record"
 )
 

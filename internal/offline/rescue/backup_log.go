@@ -12,7 +12,7 @@ import (
 	"tidemark/internal/offline/backup"
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/record"
 )
 

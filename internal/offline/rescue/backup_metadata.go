@@ -15,7 +15,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/oldconfig"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 )
 
 // deriveID returns an id that is the same on every node.

@@ -12,7 +12,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/oldconfig"
 	"tidemark/internal/offline/zookeeper"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 )
 
 // ConfigChange describes a config that a tool does not carry over as it is.

@@ -15,8 +15,8 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/oldconfig"
 	"tidemark/internal/offline/zookeeper"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
 

@@ -14,8 +14,8 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/offline/zookeeper"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 )
 

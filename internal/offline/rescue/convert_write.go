@@ -11,9 +11,9 @@ import (
 	"tidemark/internal/human"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/rawlog"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 )
 
 // ConvertedTopic describes a topic in the result of Convert.

@@ -9,8 +9,8 @@ import (
 
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/repair"
-	"tidemark/internal/storage/keyindexer"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/jobs/keyindexer"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )

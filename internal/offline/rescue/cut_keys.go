@@ -13,7 +13,7 @@ import (
 	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/schemas"
-	"tidemark/internal/storage/filter"
+	"tidemark/internal/storage/search/filter"
 	"tidemark/record"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/record"
 )
 

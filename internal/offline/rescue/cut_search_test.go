@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"

@@ -14,9 +14,9 @@ import (
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/repair"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/evidence"
-	"tidemark/internal/storage/filecache"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/disk/filecache"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/dataloss"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -74,7 +74,7 @@ func (c *cutter) updateManifest(s segmentFile, replacement string) error {
 	if err != nil {
 		return err
 	}
-	manifest, err := evidence.ReadManifest(c.FS, s.dir)
+	manifest, err := dataloss.ReadManifest(c.FS, s.dir)
 	if err != nil || manifest.Sizes[s.base] <= info.Size() {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 	"tidemark/internal/cluster/metadata/metalog"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 )
 
 // deletedTopic is a topic that the metadata no longer has.

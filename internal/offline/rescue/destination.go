@@ -9,8 +9,8 @@ import (
 	"tidemark/internal/offline/owner"
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/repair"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
 

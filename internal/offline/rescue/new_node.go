@@ -10,9 +10,9 @@ import (
 	"tidemark/internal/cluster/metadata/metalog"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 )
 
 // brokerEpoch returns the broker epoch of a new node, which is the offset of its registration record.

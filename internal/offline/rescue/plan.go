@@ -21,7 +21,7 @@ import (
 	"tidemark/internal/human"
 	"tidemark/internal/offline/repair"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
 

@@ -16,7 +16,7 @@ import (
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/record"
 	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
@@ -70,7 +70,7 @@ func writeCorruptLog(t *testing.T) *corruptLog {
 		}
 	}
 	check(t, log.Close())
-	check(t, rawlog.IgnoreAbsent(l.fs.Remove(dir+"/"+seals.File)))
+	check(t, rawlog.IgnoreAbsent(l.fs.Remove(dir+"/"+verification.File)))
 	l.target = offlinetest.Target(t, l.fs, dir)
 	l.segments, err = l.target.ListSegments(l.fs)
 	check(t, err)

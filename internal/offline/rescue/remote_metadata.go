@@ -8,8 +8,8 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/verifybucket"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/state"
 )

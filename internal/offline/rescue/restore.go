@@ -18,7 +18,7 @@ import (
 	"tidemark/internal/offline/oldconfig"
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/offline/verifybucket"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/internal/storage/tier/objects"

@@ -11,8 +11,8 @@ import (
 	"tidemark/internal/offline/repair"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/offline/verify"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/tier"
 	"tidemark/test/harness/eventually"
 )

@@ -12,7 +12,7 @@ import (
 	"tidemark/internal/human"
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/tier/state"
 	"tidemark/vfs"
 )

@@ -7,7 +7,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 )
 
 // deletedPartition is a partition that is being restored.

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/format/checkpoint"
 )
 
 // planOffsets restores the committed offsets that the coordinator removed together with the topics.

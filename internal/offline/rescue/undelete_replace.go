@@ -11,7 +11,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/repair"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/tier"
 )
 

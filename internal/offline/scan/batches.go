@@ -5,10 +5,10 @@ import (
 	"path/filepath"
 
 	"tidemark/internal/offline/rawlog"
-	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/filter"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/batchlog"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/search/filter"
 	"tidemark/record"
 )
 

@@ -3,7 +3,7 @@ package scan
 import (
 	"sync"
 
-	"tidemark/internal/storage/filter"
+	"tidemark/internal/storage/search/filter"
 	"tidemark/record"
 )
 

@@ -3,8 +3,8 @@ package scan
 import (
 	"fmt"
 
-	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/record"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/filter"
+	"tidemark/internal/storage/search/filter"
 	"tidemark/vfs"
 )
 

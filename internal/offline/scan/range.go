@@ -3,7 +3,7 @@ package scan
 import (
 	"math"
 
-	"tidemark/internal/storage/filter"
+	"tidemark/internal/storage/search/filter"
 )
 
 // Range selects the records that meet all of its bounds, wherever they are in the log. A nil bound leaves that side

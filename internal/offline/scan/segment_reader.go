@@ -6,9 +6,9 @@ import (
 	"io"
 
 	"tidemark/internal/offline/rawlog"
-	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/filter"
+	"tidemark/internal/storage/format/batchlog"
+	"tidemark/internal/storage/search/filter"
 	"tidemark/record"
 	"tidemark/vfs"
 )

@@ -3,7 +3,7 @@ package scan
 import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/filter"
+	"tidemark/internal/storage/search/filter"
 )
 
 // A Source yields the batches of a partition whose files cannot be opened, such as one of a running cluster. The

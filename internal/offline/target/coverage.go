@@ -10,8 +10,8 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 )
 
 // maxInferredPartitions limits a partition count that only the name of a directory or a catalog suggests.

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"tidemark/internal/offline/owner"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/logdir"
 	"tidemark/vfs"
 )

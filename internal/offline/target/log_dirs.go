@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
 

@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"tidemark/internal/offline/scan"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/logdir"
 	"tidemark/vfs"
 )

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"tidemark/internal/offline/rawlog"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )

@@ -8,7 +8,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/scan"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )

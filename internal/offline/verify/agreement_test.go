@@ -12,7 +12,7 @@ import (
 
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/scrub"
+	"tidemark/internal/storage/jobs/scrub"
 	"tidemark/record"
 	"tidemark/test/golden"
 	"tidemark/test/harness/must"

@@ -5,10 +5,10 @@ import (
 	"math"
 
 	"tidemark/internal/offline/rawlog"
-	"tidemark/internal/storage/batchlog"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/batchlog"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/restore"
+	"tidemark/internal/storage/integrity/selfheal"
 	"tidemark/record"
 )
 
@@ -90,7 +90,7 @@ func (c *segmentCheck) checkOffsets(h *record.Header, pos int64, entry []byte) b
 	r.next = max(r.next, h.NextOffset())
 	r.newMagic = r.newMagic || h.LeaderEpoch >= 0
 	r.producers = r.producers || h.HasProducerID()
-	if restore.IsPlaceholder(*h) {
+	if selfheal.IsPlaceholder(*h) {
 		r.placeholder = true
 	} else if h.HasDeleteHorizon() || h.Magic == 2 && h.Count <= h.LastOffsetDelta() {
 		r.Compacted = true

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math"
 
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )

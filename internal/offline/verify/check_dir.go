@@ -7,9 +7,9 @@ import (
 
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/evidence"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/dataloss"
 	"tidemark/vfs"
 )
 
@@ -17,7 +17,7 @@ const checkpointRepair = "save it in a cut-* file and rewrite it from its valid 
 
 // dirState holds the content of the files at the top level of a log directory.
 type dirState struct {
-	evidence.Dir
+	dataloss.Dir
 	path string
 	node *checkpoint.MetaProperties // nil if meta.properties is missing or malformed
 	// cleanerKnown is true if the cleaner's checkpoint exists. A partition that it does not list was never compacted.
@@ -34,7 +34,7 @@ func readDirState(fsys vfs.FS, dir string, malformed func(string, *checkpoint.Ma
 			failed = err
 		}
 	}
-	files, err := evidence.ReadDir(fsys, dir, unreadable)
+	files, err := dataloss.ReadDir(fsys, dir, unreadable)
 	if err != nil { // the clean shutdown marker counts even if it is unreadable
 		_, err = fsys.Stat(filepath.Join(dir, checkpoint.CleanShutdownFile))
 		files.Clean = err == nil

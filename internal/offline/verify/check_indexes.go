@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )

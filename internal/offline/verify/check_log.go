@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 	"slices"
 
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/format/producerstate"
 )
 
 // wholeLog runs the checks that need the results of all segments.

@@ -3,7 +3,7 @@ package verify
 import (
 	"fmt"
 
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/record"
 )
 

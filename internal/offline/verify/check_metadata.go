@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"tidemark/internal/offline/rawlog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 )

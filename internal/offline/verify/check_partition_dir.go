@@ -10,10 +10,10 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )

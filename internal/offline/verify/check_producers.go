@@ -9,10 +9,10 @@ import (
 	"slices"
 
 	"tidemark/internal/offline/rawlog"
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/disk/filecache"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/producerstate"
 	"tidemark/record"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 )

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 
 	"tidemark/internal/human"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 )
 
 // futureTimes reports the first segment with a timestamp in the future. The later ones cause no further harm.

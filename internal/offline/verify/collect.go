@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/verification"
 )
 
 // collect waits for the partitions in order and reports their findings. It cannot block forever, because every segment
@@ -37,7 +37,7 @@ func (v *verifier) finish(p *partitionCheck) {
 		end = max(end, r.next)
 	}
 	if p.target.Segments == nil && len(p.reports) > 0 {
-		p.logCtx.seals, _ = seals.Read(v.fs, p.target.Dir) // unreadable verification records count as missing
+		p.logCtx.seals, _ = verification.Read(v.fs, p.target.Dir) // unreadable verification records count as missing
 		v.summary.Unverified += p.unverified()
 	}
 	if !unreadable {

@@ -8,7 +8,7 @@
 //   - finding.go lists the kinds of findings.
 //   - check_*.go examine the data that exists: a log directory, a partition directory, a segment with its batches,
 //     indexes and producers, and finally the whole log.
-//   - missing_*.go report data that is gone, by the rules of package evidence. history.go reads the metadata log.
+//   - missing_*.go report data that is gone, by the rules of package dataloss. history.go reads the metadata log.
 //
 // The package does not use the broker's index checks. The broker reads only batch headers and rebuilds an index at the
 // first mismatch, while verify reads every byte and reports every mismatch. The crash tests also run verify on the

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 	"tidemark/test/golden"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"

@@ -7,8 +7,8 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/evidence"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/dataloss"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -62,12 +62,12 @@ func (h topicHistoryCache) of(logDir string) *topicHistory {
 
 // ofTopic returns what the metadata log shows about a topic's logs in a directory. topic is nil if it is not in the
 // metadata. A running broker may know more, and may take arbitrarily long to create a log.
-func (h topicHistoryCache) ofTopic(topic *metadata.Topic, dir *dirState, inUse bool) evidence.History {
+func (h topicHistoryCache) ofTopic(topic *metadata.Topic, dir *dirState, inUse bool) dataloss.History {
 	if topic == nil {
-		return evidence.History{Created: !inUse, Recreated: inUse}
+		return dataloss.History{Created: !inUse, Recreated: inUse}
 	}
 	past := h.of(dir.path)
-	return evidence.History{
+	return dataloss.History{
 		Created:   !inUse && !past.justCreated(topic.ID),
 		Recreated: (inUse || !dir.Clean) && past.replacedTopic(topic),
 	}

@@ -11,11 +11,11 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/verify"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/internal/storage/logdir"
-	"tidemark/internal/storage/seals"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
@@ -153,7 +153,7 @@ func inUse(d *lossDir) {
 
 func emptyDir(d *lossDir)     { must.Succeed(d.t, d.fs.MkdirAll(lossLog, 0o755)) }
 func withoutDir(d *lossDir)   { must.Succeed(d.t, d.fs.RemoveAll(lossLog)) }
-func withoutSeals(d *lossDir) { removeFiles(d.t, d.fs, lossLog, seals.File) }
+func withoutSeals(d *lossDir) { removeFiles(d.t, d.fs, lossLog, verification.File) }
 
 func renamedTo(state string) step {
 	return func(d *lossDir) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"tidemark/internal/offline/verify"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
 )

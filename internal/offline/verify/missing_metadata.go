@@ -8,9 +8,9 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/evidence"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/dataloss"
 )
 
 const metadataBreaks = "topics, partitions and configs in the missing part are lost; a broker does not start, or " +
@@ -92,10 +92,10 @@ func noMetadataLog(dir string) Finding {
 }
 
 // snapshotEnd returns the name and end offset of the newest metadata snapshot, or the zero value.
-func snapshotEnd(f *rawlog.Listing) (newest evidence.Bound) {
+func snapshotEnd(f *rawlog.Listing) (newest dataloss.Bound) {
 	for _, name := range f.Others {
 		if end, _, suffix, ok := layout.ParseMetadataSnapshot(name); ok && suffix == "" && end > newest.Offset {
-			newest = evidence.Bound{Offset: end, File: name}
+			newest = dataloss.Bound{Offset: end, File: name}
 		}
 	}
 	return newest

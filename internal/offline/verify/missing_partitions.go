@@ -8,9 +8,9 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/evidence"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/dataloss"
 	"tidemark/vfs"
 )
 
@@ -18,7 +18,7 @@ import (
 type missingPartition struct {
 	kafka.TopicPartition
 	id      kafka.UUID // topic id; zero without a metadata log
-	reached evidence.Bound
+	reached dataloss.Bound
 }
 
 // inventory holds the partition directories of a log directory at one moment, and the files that say which partition
@@ -119,7 +119,7 @@ func (v *inventory) missingByCheckpoints() (out []missingPartition) {
 // copyMissing is the repair advice for all findings about missing records.
 const copyMissing = "none: copy the missing files from the original or another replica before a broker starts here"
 
-func partitionMissing(t target.Target, how string, known evidence.Bound) Finding {
+func partitionMissing(t target.Target, how string, known dataloss.Bound) Finding {
 	f := errorIn(t, PartitionMissing, t.Dir, fmt.Sprintf("%s %s: %s", t.Name(), how, recordsSince(known, 0)),
 		"its records are not in this copy; a broker that starts here recreates the partition empty, which hides the loss",
 		copyMissing)
@@ -128,7 +128,7 @@ func partitionMissing(t target.Target, how string, known evidence.Bound) Finding
 }
 
 // recordsSince describes the records that existed at or after an offset, and names the file that shows them.
-func recordsSince(known evidence.Bound, from int64) string {
+func recordsSince(known dataloss.Bound, from int64) string {
 	switch n := known.Offset - from; {
 	case known.File == "":
 		return "the metadata log assigns it to this directory, and no checkpoint shows how many records it had"

@@ -10,9 +10,9 @@ import (
 
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/evidence"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/dataloss"
 	"tidemark/internal/storage/logdir"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
@@ -20,7 +20,7 @@ import (
 
 // logContext holds the facts that can reveal or explain absent offsets.
 type logContext struct {
-	evidence.Log
+	dataloss.Log
 	seals map[int64]segment.Seal
 	dir   *dirState // nil if the partition directory is not in a log directory
 	// untiered is true if tiering may have been disabled. Missing segments are still reported: the config stays set
@@ -105,7 +105,7 @@ func (c *dirCheck) missingStart(a logContext) error {
 		Severity: Error, Kind: SegmentMissing, Pos: -1, Offset: from, Base: -1, missing: first - from,
 		File: filepath.Join(c.target.Dir, layout.FileName(from, layout.Log)),
 		What: fmt.Sprintf("the beginning of the log is missing: %s before the first segment, which begins at offset %d%s",
-			recordsSince(evidence.Bound{Offset: first, File: known.File}, from), first, hint),
+			recordsSince(dataloss.Bound{Offset: first, File: known.File}, from), first, hint),
 		Breaks: "consumers that read from the beginning miss these records; the next startup moves the log start here, " +
 			"which hides the loss",
 		Repair: copyMissing,
@@ -174,7 +174,7 @@ func (c *dirCheck) gaps(reports []SegmentReport, a logContext) {
 		}
 		before := &reports[i-1]
 		untouched := a.dirty >= 0 && before.next >= a.dirty ||
-			slices.ContainsFunc(sealed, func(g evidence.Gap) bool { return g.From == before.next })
+			slices.ContainsFunc(sealed, func(g dataloss.Gap) bool { return g.From == before.next })
 		if !compacted || untouched && !before.Compacted && !r.Compacted {
 			c.gap(r.Base, 0, before.next, r.Base, "between this segment and the one before", c.keptCut(before.Base))
 		}

@@ -9,7 +9,7 @@ import (
 
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 )
 
 // noSegment reports a directory without a segment. A broker always keeps at least an empty one.

@@ -11,7 +11,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/offline/verify"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/test/golden"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"

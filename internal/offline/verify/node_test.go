@@ -21,7 +21,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/offline/verify"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/offlinetest"
 	"tidemark/tidemarktest"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 	"tidemark/test/golden"
 	"tidemark/test/harness/must"

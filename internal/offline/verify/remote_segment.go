@@ -2,7 +2,7 @@ package verify
 
 import (
 	"tidemark/internal/offline/target"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/vfs"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"tidemark/internal/offline/verify"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 	"tidemark/test/golden"
 	"tidemark/test/harness/must"

@@ -7,7 +7,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/verify"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/internal/storage/tier/objects"

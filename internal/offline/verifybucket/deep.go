@@ -13,8 +13,8 @@ import (
 
 	"tidemark/internal/offline/target"
 	"tidemark/internal/offline/verify"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/segment"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/vfs"

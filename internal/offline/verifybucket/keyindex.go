@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"tidemark/internal/offline/verify"
-	"tidemark/internal/storage/keyindex"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/index/keyindex"
 )
 
 // A key index is optional. It is counted and removed with its segment, but never decides whether that is intact.

@@ -11,7 +11,7 @@ import (
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/validation"
+	"tidemark/internal/storage/commitlog/validation"
 )
 
 // Produce (0).

@@ -13,8 +13,8 @@ import (
 	"tidemark/internal/security/auth"
 	"tidemark/internal/serve/fetchsession"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/disk/readpool"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/readpool"
 )
 
 // Fetch (1).

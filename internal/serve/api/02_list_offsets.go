@@ -11,7 +11,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/readpool"
+	"tidemark/internal/storage/disk/readpool"
 	"tidemark/internal/storage/tier/bucket"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"tidemark/internal/config"
 	"tidemark/internal/security/auth"
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/producerstate"
 )
 
 // DescribeProducers (61), served by any replica of a partition.

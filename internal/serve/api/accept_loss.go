@@ -16,7 +16,7 @@ import (
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/restore"
+	"tidemark/internal/storage/integrity/selfheal"
 )
 
 // AcceptLoss (Tidemark only) previews or gives up the offsets of a partition that no replica can supply.
@@ -31,14 +31,14 @@ func (a *API) acceptLoss(c *call, request *protocol.AcceptLossRequest, done func
 		response.Body, _ = json.Marshal(result) // it has only numbers and strings
 		if err != nil {
 			response.ErrorMessage = err.Error()
-			if errors.As(err, new(*restore.LossRefusedError)) {
+			if errors.As(err, new(*selfheal.LossRefusedError)) {
 				err = kerr.PolicyViolation
 			}
 			response.ErrorCode = a.reportError(c, err)
 		}
 		done(response)
 	}
-	var consent restore.LossConsent
+	var consent selfheal.LossConsent
 	switch p, err := a.lossPartition(c, request); {
 	case err != nil:
 		reply(nil, err)
@@ -79,7 +79,7 @@ func (a *API) lossPartition(c *call, request *protocol.AcceptLossRequest) (*repl
 }
 
 func (a *API) runLossStep(c *call, request *protocol.AcceptLossRequest, p *replica.Partition,
-	consent restore.LossConsent) (report *restore.LossReport, err error) {
+	consent selfheal.LossConsent) (report *selfheal.LossReport, err error) {
 	ctx, cancel := context.WithTimeout(c.ctx, time.Duration(request.TimeoutMs)*time.Millisecond)
 	defer cancel()
 	if request.Step == protocol.LossPreview {
@@ -93,7 +93,7 @@ func (a *API) runLossStep(c *call, request *protocol.AcceptLossRequest, p *repli
 	return report, err
 }
 
-func (a *API) auditLoss(c *call, p *replica.Partition, report *restore.LossReport) {
+func (a *API) auditLoss(c *call, p *replica.Partition, report *selfheal.LossReport) {
 	for _, lost := range report.Lost {
 		if !lost.Accepted {
 			continue

@@ -17,8 +17,8 @@ import (
 	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/logdir"
-	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )

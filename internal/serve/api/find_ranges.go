@@ -16,7 +16,7 @@ import (
 	"tidemark/internal/security/auth"
 	"tidemark/internal/security/quota"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/logsearch"
+	"tidemark/internal/storage/search/logsearch"
 )
 
 // FindRanges (Tidemark only) returns the offset ranges that may match a search.

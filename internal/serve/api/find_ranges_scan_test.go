@@ -15,7 +15,7 @@ import (
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/quota"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 	"tidemark/test/harness/faketier"
 	"tidemark/test/harness/must"

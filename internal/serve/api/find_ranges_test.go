@@ -20,7 +20,7 @@ import (
 	"tidemark/internal/security/auth"
 	"tidemark/internal/security/quota"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/keyindexer"
+	"tidemark/internal/storage/jobs/keyindexer"
 	"tidemark/record"
 	"tidemark/test/harness/faketier"
 )

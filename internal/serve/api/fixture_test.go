@@ -16,7 +16,7 @@ import (
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/disk/filecache"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/logdir"
 	"tidemark/record"

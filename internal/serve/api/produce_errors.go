@@ -8,7 +8,7 @@ import (
 
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/validation"
+	"tidemark/internal/storage/commitlog/validation"
 	"tidemark/record"
 )
 

@@ -11,7 +11,7 @@ import (
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/protocol"
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/record"
 )
 

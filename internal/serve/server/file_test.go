@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"tidemark/internal/kafka/protocol"
-	"tidemark/internal/storage/readpool"
+	"tidemark/internal/storage/disk/readpool"
 	"tidemark/vfs"
 )
 

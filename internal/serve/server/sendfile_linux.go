@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"tidemark/internal/storage/readpool"
+	"tidemark/internal/storage/disk/readpool"
 )
 
 const canSendfile = true

@@ -10,7 +10,7 @@ import (
 	"syscall"
 
 	"tidemark/internal/kafka/protocol"
-	"tidemark/internal/storage/readpool"
+	"tidemark/internal/storage/disk/readpool"
 	"tidemark/vfs"
 )
 

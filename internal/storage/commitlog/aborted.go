@@ -5,9 +5,9 @@ import (
 	"errors"
 	"io/fs"
 
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/logview"
-	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/vfs"

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"testing"
 
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/test/harness/must"
@@ -43,7 +43,7 @@ func TestAbortedRecordWhoseEntryCompactionDropped(t *testing.T) {
 			base := w.log.ActiveBaseOffset()
 			must.Succeed(t, w.log.Roll())
 			if c.sealed {
-				seal := must.Value(seals.Read(w.fs, testDir))[base]
+				seal := must.Value(verification.Read(w.fs, testDir))[base]
 				seal.Aborts, seal.Indexes[2], seal.TxnsUnchecked = false, segment.FileSum{SizeBytes: -1}, true
 				must.Succeed(t, w.appendSeal(seal))
 			}

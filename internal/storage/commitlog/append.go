@@ -4,10 +4,10 @@ import (
 	"errors"
 	"sync"
 
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/commitlog/validation"
+	"tidemark/internal/storage/format/producerstate"
+	"tidemark/internal/storage/index/summary"
 	"tidemark/internal/storage/segment"
-	"tidemark/internal/storage/summary"
-	"tidemark/internal/storage/validation"
 	"tidemark/record"
 )
 

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )

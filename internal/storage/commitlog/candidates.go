@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"errors"
 
-	"tidemark/internal/storage/filter"
+	"tidemark/internal/storage/search/filter"
 	"tidemark/internal/storage/segment"
 )
 

@@ -12,8 +12,8 @@ import (
 	"sync"
 	"testing"
 
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/test/harness/must"
@@ -191,7 +191,7 @@ func (r *replicaLog) wantState(want string) {
 
 // isExpendable reports whether the log does without a file if it cannot be written, or is lost in a crash.
 func isExpendable(name string) bool {
-	return strings.HasSuffix(name, seals.File) || strings.HasSuffix(name, segment.DeletedSuffix)
+	return strings.HasSuffix(name, verification.File) || strings.HasSuffix(name, segment.DeletedSuffix)
 }
 
 // wantDurable checks that a power loss would change no file, except those with one of the texts in their name.

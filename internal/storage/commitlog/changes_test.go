@@ -8,11 +8,11 @@ import (
 	"sync"
 	"testing"
 
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/logview"
-	"tidemark/internal/storage/producerstate"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/format/producerstate"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/internal/storage/segment"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -212,7 +212,7 @@ func TestClosedOrFailedLogChangesNoRecords(t *testing.T) {
 			kinds := []string{layout.Log, layout.Snapshot, segment.SwapSuffix}
 			if closed {
 				must.Succeed(t, r.log.Abandon())
-				kinds = append(kinds, checkpoint.LeaderEpochFile, seals.File)
+				kinds = append(kinds, checkpoint.LeaderEpochFile, verification.File)
 			} else {
 				_ = r.log.fail("test", faultfs.ErrInjected)
 			}

@@ -3,7 +3,7 @@ package commitlog
 import (
 	"fmt"
 
-	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/commitlog/logview"
 )
 
 // Close finishes the indexes, writes a producer snapshot at the log end offset and makes everything durable. If it

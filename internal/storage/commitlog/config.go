@@ -3,7 +3,7 @@ package commitlog
 import (
 	"sync/atomic"
 
-	"tidemark/internal/storage/logconfig"
+	"tidemark/internal/storage/commitlog/logconfig"
 )
 
 // The configs are defined in package logconfig, so that background jobs need not import this package.

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"testing"
 
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 )
@@ -63,7 +63,7 @@ func TestProducerSettingsChangeBesideReads(t *testing.T) {
 	must.Succeed(t, abortOne(w.log, 5, 0))
 	must.Succeed(t, w.log.Roll())
 	must.Succeed(t, w.close())
-	for _, name := range []string{layout.FileName(0, layout.TxnIndex), seals.File} {
+	for _, name := range []string{layout.FileName(0, layout.TxnIndex), verification.File} {
 		must.Succeed(t, w.mem.Remove(filepath.Join(testDir, name)))
 	}
 	must.Succeed(t, w.open())

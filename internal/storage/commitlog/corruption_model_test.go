@@ -10,8 +10,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -107,7 +107,7 @@ func (m *corruptionModel) corruptOne(t *rapid.T) error {
 			}
 		}
 	}
-	if err := m.mem.Remove(filepath.Join(testDir, seals.File)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := m.mem.Remove(filepath.Join(testDir, verification.File)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -107,8 +107,8 @@ func TestKafkaKeepsWhatFollowsCorruption(t *testing.T) {
 			for _, offset := range c.bad {
 				corruptBatch(t, w, offset/c.rolls*c.rolls, offset, inRecord)
 			}
-			if _, err := w.mem.Stat(filepath.Join(testDir, seals.File)); err == nil { // a sealed segment is not read again
-				must.Succeed(t, w.mem.Remove(filepath.Join(testDir, seals.File)))
+			if _, err := w.mem.Stat(filepath.Join(testDir, verification.File)); err == nil { // a sealed segment is not reread
+				must.Succeed(t, w.mem.Remove(filepath.Join(testDir, verification.File)))
 			}
 			w.point = c.point
 			must.Succeed(t, w.open())

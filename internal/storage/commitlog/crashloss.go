@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"tidemark/internal/storage/batchlog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/batchlog"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/segment"
 )
 

@@ -6,8 +6,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"tidemark/internal/storage/logview"
-	"tidemark/internal/storage/restore"
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/integrity/selfheal"
 	"tidemark/vfs"
 )
 
@@ -28,7 +28,7 @@ func IsFull(err error) bool {
 
 // failUnlessFull is like fail, but leaves the log usable if [IsFull] is true. The caller must have undone its change.
 func (l *Log) failUnlessFull(what string, err error) error {
-	if errors.As(err, new(*restore.SpaceError)) {
+	if errors.As(err, new(*selfheal.SpaceError)) {
 		return fmt.Errorf("%s: %w", what, err)
 	}
 	if !IsFull(err) || l.closed() {

@@ -8,10 +8,10 @@ import (
 	"syscall"
 	"testing"
 
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/producerstate"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/format/producerstate"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
 )
@@ -180,7 +180,7 @@ func TestFailedFlushSealsNoSegment(t *testing.T) {
 	fault := faultfs.Nth{N: 1, Match: func(op faultfs.Op, _ string) bool { return op == faultfs.Sync }}
 	r.inject = fault.Inject
 	must.Succeed(t, r.log.Roll())
-	if stored, _ := seals.Read(r.mem, testDir); len(stored) > 0 || r.log.RecoveryPoint() > 0 {
+	if stored, _ := verification.Read(r.mem, testDir); len(stored) > 0 || r.log.RecoveryPoint() > 0 {
 		t.Errorf("seals %v, recovery point %d", stored, r.log.RecoveryPoint())
 	}
 }

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/leaderepoch"
-	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/integrity/leaderepoch"
 	"tidemark/record"
 )
 

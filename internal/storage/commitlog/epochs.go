@@ -2,7 +2,7 @@ package commitlog
 
 import (
 	"tidemark/internal/base/parallel"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/record"
 )
 

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"tidemark/internal/storage/logview"
-	"tidemark/internal/storage/validation"
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/commitlog/validation"
 )
 
 // The reasons for which a batch is rejected; an [*AppendError] wraps one. Each has one Kafka error code.

@@ -1,7 +1,7 @@
 package commitlog
 
 import (
-	"tidemark/internal/storage/filter"
+	"tidemark/internal/storage/search/filter"
 )
 
 // EachStretch is [Reader.EachCandidate] for the timestamps [earliest, latest] and the offsets [from, to).

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"

@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"testing"
 
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/scrub"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/verification"
+	"tidemark/internal/storage/jobs/scrub"
 	"tidemark/record"
 	"tidemark/test/golden"
 	"tidemark/test/harness/must"
@@ -67,7 +67,7 @@ func unsealedLog(t *testing.T) *testLog {
 	t.Helper()
 	w := threeSegments(t)
 	must.Succeed(t, w.close())
-	must.Succeed(t, w.mem.Remove(testDir+"/"+seals.File))
+	must.Succeed(t, w.mem.Remove(testDir+"/"+verification.File))
 	must.Succeed(t, w.open())
 	return w
 }

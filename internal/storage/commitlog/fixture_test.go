@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/disk/filecache"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/keyindexer"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/jobs/keyindexer"
 	"tidemark/record"
 	"tidemark/test/harness/leaks"
 	"tidemark/vfs"

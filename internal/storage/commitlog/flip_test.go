@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/trial"
 	"tidemark/vfs"
@@ -98,7 +98,7 @@ func TestFirstUseFailures(t *testing.T) {
 	}
 	must.Succeed(t, w.log.Roll())
 	must.Succeed(t, w.close())
-	must.Succeed(t, w.mem.Remove(testDir+"/"+seals.File))
+	must.Succeed(t, w.mem.Remove(testDir+"/"+verification.File))
 	must.Succeed(t, w.mem.Remove(testDir+"/"+layout.FileName(0, layout.OffsetIndex)))
 	must.Succeed(t, w.corrupt(command{"spoil", map[string]string{
 		"file": layout.FileName(3, layout.Log), "at": "130", "xor": "4",

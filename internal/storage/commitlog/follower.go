@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"math"
 
-	"tidemark/internal/storage/producerstate"
-	"tidemark/internal/storage/validation"
+	"tidemark/internal/storage/commitlog/validation"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/record"
 )
 

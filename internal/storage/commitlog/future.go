@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"math"
 
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/format/checkpoint"
 )
 
 // A future log (Kafka's future replica) copies another log of this process in order to replace it in another log

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/storage/batchlog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/batchlog"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/trial"

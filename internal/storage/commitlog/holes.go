@@ -5,10 +5,10 @@ import (
 	"math"
 	"slices"
 
-	"tidemark/internal/storage/evidence"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/manifest"
-	"tidemark/internal/storage/restore"
+	"tidemark/internal/storage/commitlog/internal/manifest"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/dataloss"
+	"tidemark/internal/storage/integrity/selfheal"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )
@@ -21,7 +21,7 @@ import (
 // markLosses writes a marker for each loss that the files prove. It recreates the missing segments as empty files, so
 // that the log keeps its start offset, and each of them can be repaired on its own. A partition's only replica accepts
 // the losses instead.
-func (l *loader) markLosses(found *dirListing, known *evidence.Log) error {
+func (l *loader) markLosses(found *dirListing, known *dataloss.Log) error {
 	lost, err := l.findHoles(known)
 	l.manifest = manifest.NewTracker(known)
 	if err != nil || lost == nil {
@@ -47,7 +47,7 @@ func (l *loader) markLosses(found *dirListing, known *evidence.Log) error {
 }
 
 // lostFirstSegments returns the segments that are missing before the first one.
-func (l *loader) lostFirstSegments(known *evidence.Log) (gaps []evidence.Gap) {
+func (l *loader) lostFirstSegments(known *dataloss.Log) (gaps []dataloss.Gap) {
 	start := known.Start()
 	if !start.Certain {
 		// Only a marker shows that a backfill was interrupted while it replaced the first segment of a tiered log.
@@ -58,12 +58,12 @@ func (l *loader) lostFirstSegments(known *evidence.Log) (gaps []evidence.Gap) {
 			return nil
 		}
 	}
-	gaps = []evidence.Gap{{Segment: start.Offset}}
+	gaps = []dataloss.Gap{{Segment: start.Offset}}
 	for _, base := range slices.Sorted(maps.Keys(known.Manifest.Sizes)) {
 		if base <= start.Offset { // the log start offset may lie inside a batch
 			gaps[0].Segment = base
 		} else if base < known.Segments[0] {
-			gaps = append(gaps, evidence.Gap{Segment: base})
+			gaps = append(gaps, dataloss.Gap{Segment: base})
 		}
 	}
 	return gaps
@@ -161,7 +161,7 @@ func (l *Log) HasHoles() bool {
 
 // Hole is an offset range that a replica has lost before its end.
 type Hole struct {
-	restore.OffsetSpan
+	selfheal.OffsetSpan
 	// Discarded means that the cause was a crash or "tidemark log repair", so there is no file to put back.
 	Discarded bool
 }
@@ -170,7 +170,7 @@ type Hole struct {
 func (l *Log) Holes() (holes []Hole) {
 	for _, s := range l.view.Load().segments {
 		for _, h := range s.Holes() {
-			span := restore.OffsetSpan{First: h.From, Last: h.To - 1}
+			span := selfheal.OffsetSpan{First: h.From, Last: h.To - 1}
 			holes = append(holes, Hole{span, l.marksDiscardedHole(layout.HoleMarkerName(h.From))})
 		}
 	}

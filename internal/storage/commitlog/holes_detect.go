@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/evidence"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/dataloss"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/internal/storage/segment"
 )
 
@@ -18,12 +18,12 @@ import (
 // records) prove.
 type lostRanges struct {
 	first int64          // the lowest missing offset
-	gaps  []evidence.Gap // between segments, except those that only a marker shows
+	gaps  []dataloss.Gap // between segments, except those that only a marker shows
 }
 
 // evidenceAtOpen combines the options with the files that Open has found.
-func (l *loader) evidenceAtOpen(found *dirListing) evidence.Log {
-	return evidence.Log{
+func (l *loader) evidenceAtOpen(found *dirListing) dataloss.Log {
+	return dataloss.Log{
 		Clean: l.o.Clean, RecoveryPoint: l.o.RecoveryPoint, HighWatermark: l.o.HighWatermark, StartOffset: l.o.StartOffset,
 		FirstDirty: l.o.FirstDirty, FirstAtShutdown: l.o.FirstAtShutdown, Tiered: l.o.Config.MayHaveBeenTiered(),
 		Segments: found.logs, Snapshots: found.snapshots, Others: found.others, Epochs: l.epochs.Entries(),
@@ -32,10 +32,10 @@ func (l *loader) evidenceAtOpen(found *dirListing) evidence.Log {
 
 // findHoles returns the offset ranges that are certainly lost, or nil. It reads a segment only if its recorded size
 // suggests a loss.
-func (r *Reader) findHoles(known *evidence.Log) (*lostRanges, error) {
+func (r *Reader) findHoles(known *dataloss.Log) (*lostRanges, error) {
 	var err error
 	if slices.Contains(known.Others, layout.ManifestFile) {
-		if known.Manifest, err = evidence.ReadManifest(r.o.FS, r.Dir()); err != nil {
+		if known.Manifest, err = dataloss.ReadManifest(r.o.FS, r.Dir()); err != nil {
 			return nil, err
 		}
 	}
@@ -44,7 +44,7 @@ func (r *Reader) findHoles(known *evidence.Log) (*lostRanges, error) {
 	}
 	gaps, err := r.findGaps(known)
 	all := slices.Concat(gaps, known.MarkedGaps())
-	slices.SortStableFunc(all, func(a, b evidence.Gap) int { return cmp.Compare(a.From, b.From) })
+	slices.SortStableFunc(all, func(a, b dataloss.Gap) int { return cmp.Compare(a.From, b.From) })
 	switch start := known.Start(); {
 	case start.Certain:
 		return &lostRanges{start.Offset, gaps}, err
@@ -54,11 +54,11 @@ func (r *Reader) findHoles(known *evidence.Log) (*lostRanges, error) {
 	return nil, err
 }
 
-func (r *Reader) findGaps(known *evidence.Log) ([]evidence.Gap, error) {
+func (r *Reader) findGaps(known *dataloss.Log) ([]dataloss.Gap, error) {
 	if len(known.Segments) < 2 {
 		return nil, nil
 	}
-	stored, err := seals.Read(r.o.FS, r.Dir())
+	stored, err := verification.Read(r.o.FS, r.Dir())
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +109,7 @@ func (l *loader) findUnlistedGaps() {
 // CheckIntact returns an error if the log in a directory has certainly lost records, or cannot be read. The known
 // argument holds the facts stored outside that directory. If o.Sole is set, only the end of the log is checked, because
 // no other replica could supply lost records. CheckIntact changes nothing on disk.
-func CheckIntact(o Options, known evidence.Log) error {
+func CheckIntact(o Options, known dataloss.Log) error {
 	o.StartOffset = known.StartOffset
 	r := newOffline(o)
 	required := known.DurableEnd()

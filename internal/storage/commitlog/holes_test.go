@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/restore"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/selfheal"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
@@ -81,7 +81,7 @@ func (r *replicaLog) backfill(leaderHighWatermark int64) error {
 	for complete := false; !complete && err == nil; {
 		complete, err = b.Add(r.leader(r.t, b.Offset()), 99, leaderHighWatermark)
 	}
-	if diverged, ok := errors.AsType[*restore.DivergedError](err); ok {
+	if diverged, ok := errors.AsType[*selfheal.DivergedError](err); ok {
 		_, err = r.log.TruncateDiverged(diverged.Offset)
 	} else if err == nil {
 		err = b.Commit(r.t.Context(), func() error { return nil })
@@ -112,7 +112,7 @@ func TestBackfillKeepsCommittedRecordsAfterTheHole(t *testing.T) {
 func TestHoleBecomesAGapOnlyIfAllSourcesHaveIt(t *testing.T) {
 	r := withHole(t, 7)
 	lacking := r.sourceWithout(7)[0]
-	down := restore.Source{Fetch: func(context.Context, int64) ([]byte, error) { return nil, context.DeadlineExceeded }}
+	down := selfheal.Source{Fetch: func(context.Context, int64) ([]byte, error) { return nil, context.DeadlineExceeded }}
 	if err := r.repairFrom(lacking, down); err == nil || !r.log.HasHoles() {
 		t.Errorf("the hole was given up while a replica was down: %v", err)
 	}
@@ -126,7 +126,8 @@ func TestCrashKeepsCommittedRecordsAfterAGap(t *testing.T) {
 	for highWatermark, end := range map[int64]int64{8: 7, 9: 15} {
 		r := stoppedReplica(t)
 		holeCases[7](r)
-		must.Succeed(t, errors.Join(r.mem.Remove(testDir+"/"+layout.ManifestFile), r.mem.Remove(testDir+"/"+seals.File)))
+		must.Succeed(t, errors.Join(r.mem.Remove(testDir+"/"+layout.ManifestFile),
+			r.mem.Remove(testDir+"/"+verification.File)))
 		l := must.Value(Open(Options{FS: r.fs, Dir: testDir, Topic: "t", Config: r.cfg, Replicated: true,
 			HighWatermark: highWatermark}))
 		if l.EndOffset() != end || l.HasHoles() != (end == 15) {
@@ -170,7 +171,7 @@ func TestCorruptHeaderDoesNotHideTheLossOfTheNextSegment(t *testing.T) {
 		data := must.Value(vfs.ReadFile(r.mem, segmentPath(4, layout.Log)))
 		data[len(data)-len(leaderBatch(t, 7))+at] ^= 2
 		must.Succeed(t, vfs.WriteFileAtomic(r.mem, segmentPath(4, layout.Log), data))
-		want := []Hole{{OffsetSpan: restore.OffsetSpan{First: 8, Last: 11}}}
+		want := []Hole{{OffsetSpan: selfheal.OffsetSpan{First: 8, Last: 11}}}
 		if got := r.opened().log.Holes(); !slices.Equal(got, want) {
 			t.Errorf("corrupt %s: the holes are %v, want %v", field, got, want)
 		}

@@ -5,11 +5,11 @@ import (
 	"hash/crc32"
 	"time"
 
-	"tidemark/internal/storage/keyindexer"
-	"tidemark/internal/storage/scrub"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/integrity/verification"
+	"tidemark/internal/storage/jobs/keyindexer"
+	"tidemark/internal/storage/jobs/scrub"
 	"tidemark/internal/storage/segment"
-	"tidemark/internal/storage/upload"
+	"tidemark/internal/storage/tier/upload"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
@@ -40,7 +40,7 @@ func (w *testLog) scrub(budget int64) (read int64, done bool, err error) {
 
 // appendSeal writes a seal as an earlier release would have.
 func (w *testLog) appendSeal(seal segment.Seal) error {
-	name, body := w.log.path(seals.File), seal.AppendTo(nil)
+	name, body := w.log.path(verification.File), seal.AppendTo(nil)
 	data := binary.BigEndian.AppendUint32(must.Value(vfs.ReadFile(w.fs, name)), uint32(len(body)))
 	data = binary.BigEndian.AppendUint32(data, crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli)))
 	return vfs.WriteFileAtomic(w.fs, name, append(data, body...))

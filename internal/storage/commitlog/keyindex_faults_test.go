@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
 )

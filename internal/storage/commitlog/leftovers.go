@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/segment"
 )
 

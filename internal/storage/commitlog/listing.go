@@ -5,7 +5,7 @@ import (
 	"io/fs"
 	"slices"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )

@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/segment"
 )
 

@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/retentionwarn"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/jobs/retentionwarn"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/trial"

@@ -10,12 +10,12 @@ import (
 
 	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/deletion"
-	"tidemark/internal/storage/leaderepoch"
-	"tidemark/internal/storage/manifest"
-	"tidemark/internal/storage/producerstate"
-	"tidemark/internal/storage/restore"
+	"tidemark/internal/storage/commitlog/internal/deletedfiles"
+	"tidemark/internal/storage/commitlog/internal/manifest"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/producerstate"
+	"tidemark/internal/storage/integrity/leaderepoch"
+	"tidemark/internal/storage/integrity/selfheal"
 	"tidemark/internal/storage/segment"
 )
 
@@ -78,14 +78,14 @@ type Log struct {
 		truncatedForFuture int64          // see [Log.stateToCopy]
 	}
 
-	deleting deletion.Queue   // guarded by renameMu, except for RemoveLater
-	manifest manifest.Tracker // guarded by flushMu
+	deleting deletedfiles.Queue // guarded by renameMu, except for RemoveLater
+	manifest manifest.Tracker   // guarded by flushMu
 
 	// These fields do their own synchronization.
 	groupCommit groupCommit
 	corruption  corruptionState
 	epochCheck  leaderepoch.Check
-	space       restore.Space
+	space       selfheal.Space
 }
 
 func newLog(o Options) *Log {
@@ -96,7 +96,7 @@ func newLog(o Options) *Log {
 	if o.DeferChecks {
 		l.env.DeferChecks, l.env.TxnSeal = true, l.seals.TxnSeal
 	}
-	l.space = restore.Space{Reserved: l.o.Reserved, Short: l.o.ShortOfSpace, Clock: l.o.Clock, Logger: l.o.Logger}
+	l.space = selfheal.Space{Reserved: l.o.Reserved, Short: l.o.ShortOfSpace, Clock: l.o.Clock, Logger: l.o.Logger}
 	l.firstUnstable.Store(-1)
 	l.writer.truncatedTo = math.MaxInt64
 	l.writer.truncatedForFuture = math.MaxInt64

@@ -3,14 +3,14 @@ package commitlog
 import (
 	"slices"
 
-	"tidemark/internal/storage/batchlog"
-	"tidemark/internal/storage/evidence"
+	"tidemark/internal/storage/format/batchlog"
+	"tidemark/internal/storage/integrity/dataloss"
 	"tidemark/internal/storage/segment"
 )
 
 // findKnownEnd returns an offset below which no offset may be reused, or 0. After a crash only the recovery point
 // counts, because later records may never have reached the disk.
-func (l *loader) findKnownEnd(known *evidence.Log) int64 {
+func (l *loader) findKnownEnd(known *dataloss.Log) int64 {
 	switch {
 	case l.o.Gapless || l.o.refetches():
 		return 0

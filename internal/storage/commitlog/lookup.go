@@ -3,7 +3,7 @@ package commitlog
 import (
 	"errors"
 
-	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/commitlog/logview"
 	"tidemark/internal/storage/segment"
 )
 

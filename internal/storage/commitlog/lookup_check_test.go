@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sort"
 
-	"tidemark/internal/storage/filter"
+	"tidemark/internal/storage/search/filter"
 	"tidemark/test/harness/must"
 )
 

@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"slices"
 
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -61,7 +61,7 @@ func (m *lookupModel) removeOwnFiles() {
 }
 
 func (m *lookupModel) removeSeals() {
-	m.overwrite(seals.File, nil)
+	m.overwrite(verification.File, nil)
 	for _, s := range m.truth.segments {
 		m.histories.of(s.base).unclean = true
 	}

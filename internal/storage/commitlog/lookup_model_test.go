@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/test/harness/must"

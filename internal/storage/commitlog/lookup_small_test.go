@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/logview"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/internal/storage/segment"
 	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
@@ -148,7 +148,7 @@ func TestReaderReturnsNoRecordThatWasTruncatedMeanwhile(t *testing.T) {
 func TestLargestTimestampMovesOnFromACorruptBatch(t *testing.T) {
 	l := newSmallLog(t, 1, 3, 3, 1)
 	must.Succeed(t, l.close())
-	must.Succeed(t, l.mem.Remove(testDir+"/"+seals.File))
+	must.Succeed(t, l.mem.Remove(testDir+"/"+verification.File))
 	corruptBatch(t, l.testLog, 2, 2, inRecord)
 	if f, _, err := l.opened().log.MaxTimestamp(8); f.Offset != 4 {
 		t.Errorf("%+v, %v, want offset 4", f, err)
@@ -210,7 +210,7 @@ func TestEmptyLogHasNoLargestTimestamp(t *testing.T) {
 func TestLookupDoesNotWaitForAnotherThatLoadsAColdSegment(t *testing.T) {
 	l := newSmallLog(t, 1, 2, 2, 3, 1)
 	must.Succeed(t, l.close())
-	must.Succeed(t, l.mem.Remove(testDir+"/"+seals.File))
+	must.Succeed(t, l.mem.Remove(testDir+"/"+verification.File))
 	log := l.opened().log
 	var offsets []int64
 	lookUp := func(ts int64) {

@@ -3,15 +3,15 @@ package commitlog
 import (
 	"slices"
 
-	"tidemark/internal/storage/evidence"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/dataloss"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/internal/storage/segment"
 )
 
 // openManifest lists the segments that Open has found. A log outside a cluster removes the manifest, which only a
 // replica keeps up to date.
-func (l *loader) openManifest(known *evidence.Log) error {
+func (l *loader) openManifest(known *dataloss.Log) error {
 	if !l.o.Replicated {
 		if slices.Contains(known.Others, layout.ManifestFile) {
 			return l.manifest.Remove(l.o.FS, l.Dir())
@@ -35,7 +35,7 @@ func (l *loader) dropOutdatedManifest(found *dirListing) error {
 		if kind != layout.Log+segment.SwapSuffix || !l.o.Replicated {
 			continue
 		}
-		m, err := evidence.ReadManifest(l.o.FS, l.Dir())
+		m, err := dataloss.ReadManifest(l.o.FS, l.Dir())
 		if err != nil {
 			return err
 		}
@@ -46,7 +46,7 @@ func (l *loader) dropOutdatedManifest(found *dirListing) error {
 		if size, listed := m.Sizes[base]; !listed || size == swap.Size() {
 			continue
 		}
-		if err := l.removeDurably(seals.File); err != nil {
+		if err := l.removeDurably(verification.File); err != nil {
 			return err
 		}
 		return l.manifest.Remove(l.o.FS, l.Dir())

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/logview"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/trial"
@@ -41,7 +41,7 @@ func unsealedLogs(t *testing.T) map[string]*testLog {
 			must.Succeed(t, err)
 		}
 		must.Succeed(t, w.close())
-		must.Succeed(t, w.mem.Remove(testDir+"/"+seals.File))
+		must.Succeed(t, w.mem.Remove(testDir+"/"+verification.File))
 		logs[name] = w
 	}
 	return logs

@@ -8,10 +8,10 @@ import (
 	"slices"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/logstart"
-	"tidemark/internal/storage/logview"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/commitlog/internal/logstart"
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/internal/storage/segment"
 )
 
@@ -97,7 +97,7 @@ func (l *loader) load() error {
 	if err := l.makeSmallFiles(found); err != nil {
 		return err
 	}
-	if !slices.Contains(found.others, seals.File) {
+	if !slices.Contains(found.others, verification.File) {
 		l.seals.Reset()
 	}
 	hadEpochs := slices.Contains(found.others, checkpoint.LeaderEpochFile)
@@ -269,7 +269,7 @@ func (l *loader) sealRecovered(segments []*segment.Segment) error {
 		if l.seals.Add(s); s.Sealed() {
 			continue
 		}
-		err := l.o.FS.Remove(l.path(seals.File))
+		err := l.o.FS.Remove(l.path(verification.File))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/evidence"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/dataloss"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/internal/storage/segment"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -30,7 +30,7 @@ func (r *replicaLog) remove(kind string, bases ...int64) {
 // crashedAt makes the next startup a recovery. It removes the seals and the manifest, which list only flushed segments.
 func (r *replicaLog) crashedAt(recoveryPoint int64) {
 	r.clean, r.point = false, recoveryPoint
-	must.Succeed(r.t, r.mem.Remove(testDir+"/"+seals.File))
+	must.Succeed(r.t, r.mem.Remove(testDir+"/"+verification.File))
 	must.Succeed(r.t, r.mem.Remove(testDir+"/"+layout.ManifestFile))
 }
 
@@ -127,7 +127,7 @@ func TestIOErrorDuringOpenOrFirstUseLosesNothing(t *testing.T) {
 func TestReplicaFetchesMissingSegmentsAgain(t *testing.T) {
 	stopped, whole := stoppedReplica(t), newReplica(t, 15).state()
 	checkWhole := func(r *replicaLog) error {
-		return CheckIntact(Options{FS: r.fs, Dir: testDir, Topic: "t", Config: r.cfg}, evidence.Log{Clean: true})
+		return CheckIntact(Options{FS: r.fs, Dir: testDir, Topic: "t", Config: r.cfg}, dataloss.Log{Clean: true})
 	}
 	must.Succeed(t, checkWhole(stopped))
 	for first, lose := range map[int64]func(*replicaLog){

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/disk/filecache"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/restore"
+	"tidemark/internal/storage/integrity/selfheal"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -99,7 +99,7 @@ type Options struct {
 	// ShortOfSpace, if set, reports whether writing so many bytes would leave too little disk space for appends.
 	ShortOfSpace func(bytes int64) bool
 	// Reserved is shared by the logs of a file system; if nil, the log creates its own.
-	Reserved *restore.ReservedSpace
+	Reserved *selfheal.ReservedSpace
 	// After runs a task after a delay. The log uses it to remove *.deleted files. If it is nil, there is no delay.
 	After func(delay time.Duration, task func())
 	// Failed, if set, is called once with the first I/O error of an append, flush, roll or truncation. Any lock may
@@ -163,7 +163,7 @@ func (o Options) withDefaults() Options {
 		o.Pages = index.NewCache(1 << 20)
 	}
 	if o.Reserved == nil {
-		o.Reserved = new(restore.ReservedSpace)
+		o.Reserved = new(selfheal.ReservedSpace)
 	}
 	if o.Metrics == nil {
 		o.Metrics = new(Metrics)

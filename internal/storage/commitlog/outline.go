@@ -1,8 +1,8 @@
 package commitlog
 
 import (
+	"tidemark/internal/storage/index/summary"
 	"tidemark/internal/storage/segment"
-	"tidemark/internal/storage/summary"
 	"tidemark/vfs"
 )
 

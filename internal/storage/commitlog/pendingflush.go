@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"tidemark/internal/base/parallel"
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/segment"
 )
 

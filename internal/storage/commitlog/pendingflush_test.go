@@ -8,12 +8,12 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/storage/deletion"
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/commitlog/internal/deletedfiles"
+	"tidemark/internal/storage/disk/filecache"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/scrub"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/integrity/verification"
+	"tidemark/internal/storage/jobs/scrub"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/test/harness/must"
@@ -93,7 +93,7 @@ func TestCloseMakesRollsDurable(t *testing.T) {
 		t.Errorf("recovery point %d, want 5", w.log.RecoveryPoint())
 	}
 	(*queue)[0]()
-	stored, err := seals.Read(w.mem, testDir)
+	stored, err := verification.Read(w.mem, testDir)
 	if must.Succeed(t, err); len(stored) != 5 {
 		t.Errorf("%d seals, want 5", len(stored))
 	}
@@ -104,7 +104,7 @@ func TestDeletedSegmentsAreRemovedAtAPace(t *testing.T) {
 	w := newTestLog(t, smallConfig())
 	w.cfg.RetentionMs = 1000
 	queue, _, _ := openQueued(t, w, 8)
-	const n = 3*deletion.GroupSize + 1
+	const n = 3*deletedfiles.GroupSize + 1
 	rollTimes(t, w, n)
 	(*queue)[0]()
 	w.log.UpdateHighWatermark(w.log.EndOffset())
@@ -128,7 +128,7 @@ func TestDeletedSegmentsAreRemovedAtAPace(t *testing.T) {
 		task := w.later[0]
 		w.later = w.later[1:]
 		task()
-		if now := deleted(); before-now > deletion.GroupSize {
+		if now := deleted(); before-now > deletedfiles.GroupSize {
 			t.Fatalf("%d segments were removed at once", before-now)
 		} else {
 			before = now
@@ -149,7 +149,7 @@ func TestClosingWaitsForSeal(t *testing.T) {
 			renamed := make(chan error, 1)
 			var armed atomic.Bool
 			w.fs = faultfs.Wrap(w.mem, faultfs.Func(func(op faultfs.Op, name string) error {
-				if op == faultfs.Open && strings.HasSuffix(name, seals.File) && armed.CompareAndSwap(true, false) {
+				if op == faultfs.Open && strings.HasSuffix(name, verification.File) && armed.CompareAndSwap(true, false) {
 					go func() { renamed <- errors.Join(closeLog(w.log), w.mem.Rename(testDir, testDir+"-delete")) }()
 					time.Sleep(50 * time.Millisecond)
 				}
@@ -163,7 +163,7 @@ func TestClosingWaitsForSeal(t *testing.T) {
 				t.Fatal("no seal was written")
 			}
 			must.Succeed(t, <-renamed)
-			stored, err := seals.Read(w.mem, testDir+"-delete")
+			stored, err := verification.Read(w.mem, testDir+"-delete")
 			if must.Succeed(t, err); len(stored) != 1 {
 				t.Errorf("%d seals, want 1", len(stored))
 			}

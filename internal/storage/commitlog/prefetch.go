@@ -3,7 +3,7 @@ package commitlog
 import (
 	"path/filepath"
 
-	"tidemark/internal/storage/readpool"
+	"tidemark/internal/storage/disk/readpool"
 	"tidemark/vfs"
 )
 

@@ -5,8 +5,8 @@ import (
 	"io/fs"
 	"slices"
 
-	"tidemark/internal/storage/logview"
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/vfs"
 )
 

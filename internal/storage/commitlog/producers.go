@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"time"
 
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/commitlog/validation"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/logview"
-	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
-	"tidemark/internal/storage/validation"
 	"tidemark/vfs"
 )
 

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"io"
 
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/disk/readpool"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/readpool"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/vfs"

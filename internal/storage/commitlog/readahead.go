@@ -1,7 +1,7 @@
 package commitlog
 
 import (
-	"tidemark/internal/storage/readpool"
+	"tidemark/internal/storage/disk/readpool"
 	"tidemark/vfs"
 )
 

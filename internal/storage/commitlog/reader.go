@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"tidemark/internal/base/locks"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/logstart"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/commitlog/internal/logstart"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/internal/storage/segment"
 )
 
@@ -34,7 +34,7 @@ type Reader struct {
 	epochs *checkpoint.LeaderEpochs // has its own lock; nil in a Reader from [OpenReader]
 	maxima maxTimestamps
 	remote remoteCache
-	seals  *seals.Store // has its own lock
+	seals  *verification.Store // has its own lock
 
 	// truncateMu is held while a truncation changes files. A reader takes it only after an error; see outdated. It is
 	// separate from Log.renameMu, so that such a reader does not wait for the syncs of retention or of a commit.
@@ -60,7 +60,8 @@ func (r *Reader) init(o Options) {
 	}
 	r.env.SetDir(o.Dir)
 	r.tiers.log, r.maxima.env = r, r.env
-	r.seals = seals.NewStore(seals.Options{Env: r.env, FS: o.FS, Segments: r.currentSegments, Added: &o.Metrics.Seals})
+	r.seals = verification.NewStore(verification.Options{Env: r.env, FS: o.FS, Segments: r.currentSegments,
+		Added: &o.Metrics.Seals})
 	r.env.Metadata = r.seals.Metadata
 }
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"io/fs"
 
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/vfs"

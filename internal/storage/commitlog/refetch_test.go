@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"testing"
 
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/disk/filecache"
 	"tidemark/internal/storage/index"
 	"tidemark/record"
 	"tidemark/test/golden"

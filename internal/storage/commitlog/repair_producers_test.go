@@ -8,10 +8,10 @@ import (
 	"testing"
 	"unicode"
 
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/restore"
-	"tidemark/internal/storage/scrub"
+	"tidemark/internal/storage/integrity/selfheal"
+	"tidemark/internal/storage/jobs/scrub"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
@@ -112,7 +112,7 @@ func (r *replicaLog) repairWithout(removed ...int64) {
 }
 
 // sourceWithout finds all corruption, and returns the leader, in whose log compaction has removed some offsets.
-func (r *replicaLog) sourceWithout(removed ...int64) []restore.Source {
+func (r *replicaLog) sourceWithout(removed ...int64) []selfheal.Source {
 	r.t.Helper()
 	for _, s := range r.log.view.Load().segments {
 		must.Succeed(r.t, scrub.Reread(r.log.Seals(), s.Recheck(), func(int) error { return nil }))
@@ -258,6 +258,6 @@ func TestRepairThatSucceedsDespiteAnIOErrorIsComplete(t *testing.T) {
 	})
 }
 
-func oneSource(end int64, fetch func(context.Context, int64) ([]byte, error)) []restore.Source {
-	return []restore.Source{{AgreesBelow: end, Fetch: fetch}}
+func oneSource(end int64, fetch func(context.Context, int64) ([]byte, error)) []selfheal.Source {
+	return []selfheal.Source{{AgreesBelow: end, Fetch: fetch}}
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/storage/restore"
+	"tidemark/internal/storage/integrity/selfheal"
 	"tidemark/internal/storage/segment"
 	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
@@ -69,7 +69,7 @@ func TestRepairsWaitForSpace(t *testing.T) {
 		c.limitSpace(c.free)
 		before := files(t, c.mem, testDir)
 		for range 2 {
-			if err := c.try(); !errors.As(err, new(*restore.SpaceError)) || c.log.Space().Awaited() <= c.free {
+			if err := c.try(); !errors.As(err, new(*selfheal.SpaceError)) || c.log.Space().Awaited() <= c.free {
 				t.Fatalf("%s: error %v, waiting for %d bytes", name, err, c.log.Space().Awaited())
 			}
 		}
@@ -90,7 +90,7 @@ func TestConcurrentRepairsShareTheSpace(t *testing.T) {
 	var during error
 	first.once(faultfs.WriteAt, segment.CleanedSuffix, func() { during = second.tryRepair() })
 	must.Succeed(t, first.tryRepair())
-	if !errors.As(during, new(*restore.SpaceError)) {
+	if !errors.As(during, new(*selfheal.SpaceError)) {
 		t.Errorf("during the other repair: %v", during)
 	}
 	must.Succeed(t, second.tryRepair())

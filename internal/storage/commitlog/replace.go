@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"tidemark/internal/storage/deletion"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/commitlog/internal/deletedfiles"
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/segment"
 )
 
@@ -85,7 +85,7 @@ func (l *Log) swap(e logview.Edit) error {
 		discard(fresh)
 		return err
 	}
-	var replaced []deletion.Entry
+	var replaced []deletedfiles.Entry
 	staged, err := l.stageDerived(e)
 	if err == nil {
 		replaced, err = l.putInPlace(e)
@@ -211,7 +211,7 @@ func (l *Log) renameAllToSwap(n int, rename func(i int) error) error {
 // putInPlace renames the new and the old files, and publishes the replacements. On error, the segment list is
 // unchanged. Appends continue during the renames. renameMu blocks everything that could remove the old segments
 // meanwhile.
-func (l *Log) putInPlace(e logview.Edit) ([]deletion.Entry, error) {
+func (l *Log) putInPlace(e logview.Edit) ([]deletedfiles.Entry, error) {
 	if err := l.renameToSwap(e.New); err != nil {
 		return nil, l.fail("compact "+l.name, err)
 	}
@@ -237,13 +237,13 @@ func (l *Log) putInPlace(e logview.Edit) ([]deletion.Entry, error) {
 }
 
 // detachReplaced returns the files to delete. A producer snapshot stays if a replacement has the same base offset.
-func (l *Log) detachReplaced(e logview.Edit) ([]deletion.Entry, error) {
+func (l *Log) detachReplaced(e logview.Edit) ([]deletedfiles.Entry, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.replaceable(e); err != nil {
 		return nil, err
 	}
-	replaced := make([]deletion.Entry, len(e.Old))
+	replaced := make([]deletedfiles.Entry, len(e.Old))
 	for i, s := range e.Old {
 		replaced[i].Segment = s
 		if !startsAt(e.New, s.BaseOffset()) {

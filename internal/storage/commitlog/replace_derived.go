@@ -6,10 +6,10 @@ import (
 	"io/fs"
 	"os"
 
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/logview"
-	"tidemark/internal/storage/producerstate"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )
@@ -194,8 +194,8 @@ func (l *Log) adoptProducers(replay logview.Replay, atEnd *producerstate.Manager
 	}
 }
 
-// rederive corrects the state after segment i; see [restore.Restorer.Rederive]. It goes backward, because after a crash
-// the next attempt stops at the first correct snapshot.
+// rederive corrects the state after segment i; see [selfheal.Restorer.Rederive]. It goes backward, because after a
+// crash the next attempt stops at the first correct snapshot.
 func (l *loader) rederive(i int) error {
 	v, err := l.Snapshot(logview.All)
 	if err != nil {

@@ -8,9 +8,9 @@ import (
 	"syscall"
 	"testing"
 
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/restore"
+	"tidemark/internal/storage/integrity/selfheal"
 	"tidemark/internal/storage/segment"
 	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
@@ -25,7 +25,7 @@ func TestAcceptedLossOfTheOnlyReplicaNeverShowsAbortedRecords(t *testing.T) {
 			r = r.withCorruptBatch(5)
 			r.log.Attach(Role{Leads: true})
 			r.once(faultfs.Rename, layout.FileName(4, layout.Log), func() { r.wantNoAbortedRecords("a") })
-			consent := restore.LossConsent{Approve: func(*restore.LossReport) error { return nil }}
+			consent := selfheal.LossConsent{Approve: func(*selfheal.LossReport) error { return nil }}
 			_, err := r.log.Restorer().AcceptLoss(t.Context(), nil, consent, func() error { return nil })
 			must.Succeed(t, err)
 			r.wantNoAbortedRecords(letters)

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"tidemark/internal/storage/logview"
-	"tidemark/internal/storage/restore"
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/integrity/selfheal"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )
@@ -14,7 +14,7 @@ import (
 // returns the same errors as [Log.AppendFetched], but accepts any batch that a leader's log can contain. After an
 // error, some of the batches may have been appended. Calls must not overlap with each other or with a truncation.
 func (l *Log) Replicate(batches []byte, epoch int32, leaderStart int64) error {
-	batches = restore.ClipFirstPlaceholder(batches, l.EndOffset())
+	batches = selfheal.ClipFirstPlaceholder(batches, l.EndOffset())
 	singly := len(batches) > int(l.config().SegmentBytes)
 	for len(batches) > 0 {
 		w, err := l.followerWrite(nextPiece(batches, singly), epoch)
@@ -124,7 +124,7 @@ func (l *Log) TruncateUncommitted(offset int64) error {
 	return err
 }
 
-type reserveFunc func(bytes int64) (*restore.Reservation, error)
+type reserveFunc func(bytes int64) (*selfheal.Reservation, error)
 
 func (l *Log) truncateReplica(offset int64, keep bool, reserve reserveFunc) error {
 	offset, err := l.prepareTruncation(offset, keep || l.corruptFrom(offset), reserve)
@@ -148,7 +148,7 @@ func (l *Log) prepareTruncation(offset int64, keep bool, reserve reserveFunc) (i
 	defer held.Release()
 	v := viewOf(held)
 	first := max(v.floor(offset), 0)
-	var space *restore.Reservation
+	var space *selfheal.Reservation
 	for i := first; offset < v.end && i < len(v.segments) && (keep || i == first); i++ {
 		s := v.segments[i]
 		end, err := v.endOf(i)
@@ -187,7 +187,7 @@ func (l *Log) prepareTruncation(offset int64, keep bool, reserve reserveFunc) (i
 }
 
 // reserveTail reserves room for cut-* copies of everything from a position in segment i on.
-func reserveTail(v *logView, i int, pos int64, reserve reserveFunc) (*restore.Reservation, error) {
+func reserveTail(v *logView, i int, pos int64, reserve reserveFunc) (*selfheal.Reservation, error) {
 	bytes := -pos
 	for ; i < len(v.segments); i++ {
 		end, err := v.endOf(i)

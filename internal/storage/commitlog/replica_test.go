@@ -8,9 +8,9 @@ import (
 	"syscall"
 	"testing"
 
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/test/harness/must"
@@ -59,7 +59,7 @@ func TestCheckpointsAreLoweredBeforeOffsetsAreReused(t *testing.T) {
 		}
 		r.log.o.Retract = func(*Log) error { return nil }
 		must.Succeed(t, appendBatch(r.log))
-		if stored, err := seals.Read(r.mem, testDir); len(stored) != 1 {
+		if stored, err := verification.Read(r.mem, testDir); len(stored) != 1 {
 			t.Errorf("%s: seals %v, %v; want only that of segment 0", name, stored, err)
 		}
 	}
@@ -85,7 +85,7 @@ func TestCheckpointsAreLoweredAgainAfterAConcurrentTruncation(t *testing.T) {
 func TestLogIsClosedBeforeItsSealStore(t *testing.T) {
 	r, closed := newReplica(t, 15), make(chan error)
 	r.inject = func(op faultfs.Op, name string) error {
-		if op == faultfs.WriteAt && strings.HasSuffix(name, seals.File) { // the store cannot be closed during a write
+		if op == faultfs.WriteAt && strings.HasSuffix(name, verification.File) { // the store cannot be closed during a write
 			go func() { closed <- r.log.Abandon() }()
 			for !r.log.closed() {
 				runtime.Gosched()

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -240,7 +240,7 @@ func TestOffsetsBeyondTheIndexes(t *testing.T) {
 		}
 		must.Succeed(t, w.check())
 		must.Succeed(t, w.close())
-		must.Succeed(t, w.mem.Remove(testDir+"/"+seals.File))
+		must.Succeed(t, w.mem.Remove(testDir+"/"+verification.File))
 		must.Succeed(t, w.open())
 		must.Succeed(t, w.check())
 		must.Succeed(t, w.log.Abandon())

@@ -1,13 +1,13 @@
 package commitlog
 
 import (
-	"tidemark/internal/storage/logview"
-	"tidemark/internal/storage/restore"
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/integrity/selfheal"
 )
 
 // Restorer returns the job that restores the records of this log.
-func (l *Log) Restorer() *restore.Restorer {
-	return &restore.Restorer{
+func (l *Log) Restorer() *selfheal.Restorer {
+	return &selfheal.Restorer{
 		Log: l, FS: l.o.FS, Logger: l.o.Logger, Clock: l.o.Clock, Space: &l.space, CutBytes: &l.o.Metrics.CutBytes,
 		Config: l.config(), FirstDirty: l.o.FirstDirty, ProducerExpirationMs: l.settings.Load().producerExpirationMs,
 		HighestUploaded: func() (int64, error) {
@@ -18,7 +18,7 @@ func (l *Log) Restorer() *restore.Restorer {
 }
 
 // Space returns the disk space for the repairs and copies of this log.
-func (l *Log) Space() *restore.Space { return &l.space }
+func (l *Log) Space() *selfheal.Space { return &l.space }
 
 // MayLackRecords reports whether the log has holes, or starts where only the leader can tell that nothing is missing.
 func (l *Log) MayLackRecords() bool {
@@ -32,7 +32,7 @@ func (l *Log) lacksStart(leaderStart int64) bool {
 
 // BeginBackfill returns a backfill for the first range that the log lacks at or above the leader's log start offset, or
 // nil. It must not overlap with an append or a truncation.
-func (l *Log) BeginBackfill(leaderStart int64) (*restore.Backfill, error) {
+func (l *Log) BeginBackfill(leaderStart int64) (*selfheal.Backfill, error) {
 	from, to := leaderStart, l.compactedEnd()
 	if !l.lacksStart(leaderStart) {
 		if err := l.prepareHoles(leaderStart); err != nil {

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"unicode"
 
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/test/harness/must"

@@ -3,8 +3,8 @@ package commitlog
 import (
 	"errors"
 
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/leaderepoch"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/integrity/leaderepoch"
 	"tidemark/vfs"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/leaderepoch"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/integrity/leaderepoch"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"

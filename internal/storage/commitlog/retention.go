@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"tidemark/internal/storage/deletion"
+	"tidemark/internal/storage/commitlog/internal/deletedfiles"
 	"tidemark/internal/storage/segment"
 )
 
@@ -86,7 +86,7 @@ func (l *Log) deleteAllExpired(why Reason, now time.Time) (total int, err error)
 func (l *Log) deleteSomeExpired(why Reason, now time.Time, synced int64) (n int, more bool, err error) {
 	found := l.countExpired(why, now, synced)
 	l.renameMu.Lock()
-	var done []deletion.Entry
+	var done []deletedfiles.Entry
 	if n, err = l.takeExpired(found); err == nil && n > 0 && l.o.Replicated {
 		err = l.flushEpochs("delete segments of ") // leftover epochs would make the deleted records look lost
 	}
@@ -238,7 +238,7 @@ func (l *Log) takeFirst(n int, copied bool) (int, error) {
 	l.o.Metrics.SegmentsDeleted.Add(int64(n))
 	for _, s := range gone {
 		snapshot := l.writer.producers.DetachSnapshot(s.BaseOffset())
-		l.deleting.Add(deletion.Entry{Segment: s, Snapshot: snapshot})
+		l.deleting.Add(deletedfiles.Entry{Segment: s, Snapshot: snapshot})
 	}
 	return n, nil
 }

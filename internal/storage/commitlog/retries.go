@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/segment"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 )

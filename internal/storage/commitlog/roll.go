@@ -4,8 +4,8 @@ import (
 	"errors"
 	"io/fs"
 
-	"tidemark/internal/storage/deletion"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/commitlog/internal/deletedfiles"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )
@@ -115,7 +115,7 @@ func (l *Log) snapshotAt(base int64) (offset int64, hasSnapshot bool, err error)
 // already been renamed.
 func (l *Log) replaceEmpty(v *logView, base int64) error {
 	old := v.active()
-	if err := l.deleteFiles(deletion.Entry{Segment: old}); err != nil {
+	if err := l.deleteFiles(deletedfiles.Entry{Segment: old}); err != nil {
 		return err
 	}
 	fresh, err := segment.Create(l.env, base, l.segmentConfig(l.config()))

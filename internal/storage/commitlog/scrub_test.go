@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/internal/storage/segment"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -123,7 +123,7 @@ func TestInvalidSeal(t *testing.T) {
 	w.after(t, 0)
 	must.Succeed(t, w.log.seals.Invalidate(3))
 	must.Succeed(t, w.close())
-	stored, err := seals.Read(w.mem, testDir)
+	stored, err := verification.Read(w.mem, testDir)
 	must.Succeed(t, err)
 	if _, ok := stored[0]; !ok || len(stored) != 1 {
 		t.Errorf("seals of %v, want that of segment 0 alone", stored)
@@ -155,7 +155,7 @@ func TestSealsOfDataFormat1(t *testing.T) {
 		}
 		must.Succeed(t, w.close())
 	}
-	data, err := vfs.ReadFile(w.mem, testDir+"/"+seals.File)
+	data, err := vfs.ReadFile(w.mem, testDir+"/"+verification.File)
 	must.Succeed(t, err)
 	last := map[int64][]byte{} // as the first release reads the file
 	for rest := data[8:]; len(rest) > 0; {
@@ -177,7 +177,7 @@ func TestSealsFileStaysSmall(t *testing.T) {
 		w.nowMs += 10
 		scrubAll(t, w)
 	}
-	info, err := w.mem.Stat(testDir + "/" + seals.File)
+	info, err := w.mem.Stat(testDir + "/" + verification.File)
 	must.Succeed(t, err)
 	if info.Size() > 20_000 {
 		t.Errorf("%d bytes for 2 segments", info.Size())

@@ -1,12 +1,12 @@
 package commitlog
 
 import (
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/internal/storage/segment"
 )
 
 // Seals returns the store to which jobs commit the results of a verification.
-func (l *Log) Seals() *seals.Store { return l.seals }
+func (l *Log) Seals() *verification.Store { return l.seals }
 
 // StatSegments loads the size and the modification time of the inactive segments, which show whether their stored
 // metadata is still valid. Nothing else reveals a file that was overwritten in place. A broker calls it at startup, so

@@ -5,10 +5,10 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/scrub"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/integrity/verification"
+	"tidemark/internal/storage/jobs/scrub"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -51,14 +51,14 @@ func (w *testLog) startCounting(t *testing.T) map[faultfs.Op]int {
 func (w *testLog) closeAsRelease(t *testing.T) {
 	must.Succeed(t, w.close())
 	const magicSize, frameSize, metadataSize = 8, 8, 49
-	data := must.Value(vfs.ReadFile(w.mem, w.log.path(seals.File)))
+	data := must.Value(vfs.ReadFile(w.mem, w.log.path(verification.File)))
 	kept := bytes.Clone(data[:magicSize])
 	for rest := data[magicSize:]; len(rest) > 0; rest = rest[frameSize+rest[3]:] {
 		if rest[3] != metadataSize {
 			kept = append(kept, rest[:frameSize+rest[3]]...)
 		}
 	}
-	must.Succeed(t, vfs.WriteFileAtomic(w.mem, w.log.path(seals.File), kept))
+	must.Succeed(t, vfs.WriteFileAtomic(w.mem, w.log.path(verification.File), kept))
 }
 
 var closedBy = map[string]func(*testLog, *testing.T){

@@ -1,9 +1,9 @@
 package commitlog
 
 import (
+	"tidemark/internal/storage/commitlog/internal/logstart"
+	"tidemark/internal/storage/commitlog/logview"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/logstart"
-	"tidemark/internal/storage/logview"
 	"tidemark/internal/storage/segment"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/commitlog/logview"
 	"tidemark/internal/storage/segment"
 	"tidemark/test/harness/must"
 )

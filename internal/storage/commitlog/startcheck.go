@@ -3,9 +3,9 @@ package commitlog
 import (
 	"slices"
 
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/leaderepoch"
-	"tidemark/internal/storage/logstart"
+	"tidemark/internal/storage/commitlog/internal/logstart"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/leaderepoch"
 )
 
 func (l *loader) startEvidence(firstBase int64) logstart.Evidence {

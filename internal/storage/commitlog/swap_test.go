@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"

@@ -5,7 +5,7 @@ import (
 	"io/fs"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/segment"
 )
 

@@ -11,9 +11,9 @@ import (
 	"sync"
 	"testing"
 
-	"tidemark/internal/storage/filter"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/search/filter"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/test/harness/must"

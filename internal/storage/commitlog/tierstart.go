@@ -3,8 +3,8 @@ package commitlog
 import (
 	"fmt"
 
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/segment"
 )
 

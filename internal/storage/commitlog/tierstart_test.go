@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"tidemark/internal/base/locks"
-	"tidemark/internal/storage/logview"
-	"tidemark/internal/storage/restore"
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/integrity/selfheal"
 	"tidemark/record"
 )
 
@@ -52,7 +52,7 @@ func MissingOffsets(batches []byte, offset int64) (from, to int64) {
 		if err != nil {
 			return from, to
 		}
-		if restore.LeavesGap(h, offset) {
+		if selfheal.LeavesGap(h, offset) {
 			if to == 0 {
 				from = offset
 			}

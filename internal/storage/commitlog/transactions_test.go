@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/producerstate"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 )

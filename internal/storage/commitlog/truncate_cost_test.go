@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"

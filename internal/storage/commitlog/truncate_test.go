@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"testing"
 
-	"tidemark/internal/storage/logview"
-	"tidemark/internal/storage/readpool"
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/disk/readpool"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"

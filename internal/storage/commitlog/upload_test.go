@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/upload"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/tier/upload"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"

@@ -12,8 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"tidemark/internal/storage/producerstate"
-	"tidemark/internal/storage/validation"
+	"tidemark/internal/storage/commitlog/validation"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 )

@@ -3,8 +3,8 @@ package commitlog
 import (
 	"errors"
 
-	"tidemark/internal/storage/logstart"
-	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/commitlog/internal/logstart"
+	"tidemark/internal/storage/commitlog/logview"
 	"tidemark/internal/storage/segment"
 )
 

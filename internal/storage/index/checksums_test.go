@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/disk/filecache"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )

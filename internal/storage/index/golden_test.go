@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/disk/filecache"
 	"tidemark/test/golden"
 	"tidemark/vfs"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/disk/filecache"
 	"tidemark/test/harness/trial"
 	"tidemark/vfs"
 )

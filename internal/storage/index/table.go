@@ -8,7 +8,7 @@ import (
 	"os"
 
 	"tidemark/internal/base/locks"
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/disk/filecache"
 )
 
 // Options configures an index.

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 )
 
 // brokenLink is a partition that is offline because its directory was a broken link when the log directory was loaded.

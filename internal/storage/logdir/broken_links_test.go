@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 )
 
 // IgnoresCase reports whether any log directory is on a case-insensitive file system, which is the default on macOS.

@@ -6,7 +6,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/test/harness/casefold"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/format/checkpoint"
 )
 
 // Close flushes and closes every log, writes the checkpoints and releases the locks. If Load had completed, it also

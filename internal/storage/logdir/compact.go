@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"tidemark/internal/storage/cleaner"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/jobs/cleaner"
 )
 
 func (m *Manager) newCleaner() *cleaner.Cleaner {

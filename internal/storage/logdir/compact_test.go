@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/cleaner"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/jobs/cleaner"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 )
 
 // Delete removes a partition and its future replica from the manager, and renames their directories. The files are

@@ -11,10 +11,10 @@ import (
 
 	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/evidence"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/dataloss"
 	"tidemark/vfs"
 )
 
@@ -61,7 +61,7 @@ type directory struct {
 	startOffsets   checkpoint.Offsets
 	startsLost     bool // the file was damaged, so startOffsets may lack entries
 	highWatermarks checkpoint.Offsets
-	localStarts    evidence.LocalStarts
+	localStarts    dataloss.LocalStarts
 }
 
 // makeDirectory creates a missing log directory. It syncs the parents, because a power loss could otherwise remove the
@@ -161,7 +161,7 @@ func (d *directory) readCheckpoints(logger *slog.Logger) (err error) {
 	if d.clean, err = checkpoint.TakeCleanShutdown(d.fs, d.path); err != nil {
 		return err
 	}
-	d.localStarts = evidence.ReadLocalStarts(d.fs, d.path, d.clean)
+	d.localStarts = dataloss.ReadLocalStarts(d.fs, d.path, d.clean)
 	d.startsLost = d.hasLostStartOffsets()
 	for name, into := range map[string]*checkpoint.Offsets{checkpoint.RecoveryPointFile: &d.recoveryPoints,
 		checkpoint.LogStartOffsetFile: &d.startOffsets, checkpoint.HighWatermarkFile: &d.highWatermarks} {

@@ -14,8 +14,8 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/filecache"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/disk/filecache"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/scrub"
+	"tidemark/internal/storage/jobs/scrub"
 	"tidemark/internal/storage/segment"
 )
 

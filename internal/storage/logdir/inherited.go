@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
 

@@ -8,10 +8,10 @@ import (
 
 	"tidemark/internal/base/parallel"
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/evidence"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/dataloss"
 )
 
 // Inventory describes the log directories before [Manager.Load] changes them. A broker in a cluster uses it to find out
@@ -19,7 +19,7 @@ import (
 type Inventory struct {
 	set           *Manager
 	partitionDirs map[kafka.TopicPartition][]foundDir
-	dirs          map[*directory]evidence.Dir
+	dirs          map[*directory]dataloss.Dir
 	listsLogs     map[*directory]bool // a recovery point or high watermark checkpoint exists, and neither is unreadable
 }
 
@@ -28,13 +28,13 @@ type Inventory struct {
 //
 // Errors: *NameError.
 func (m *Manager) Inventory() (*Inventory, error) {
-	v := &Inventory{set: m, partitionDirs: map[kafka.TopicPartition][]foundDir{}, dirs: map[*directory]evidence.Dir{},
+	v := &Inventory{set: m, partitionDirs: map[kafka.TopicPartition][]foundDir{}, dirs: map[*directory]dataloss.Dir{},
 		listsLogs: map[*directory]bool{}}
 	for _, d := range m.allDirs() {
 		if m.failed(d) {
 			continue
 		}
-		in, err := evidence.ReadDir(d.fs, d.path, func(string, error) {}) // Load reports unreadable checkpoints
+		in, err := dataloss.ReadDir(d.fs, d.path, func(string, error) {}) // Load reports unreadable checkpoints
 		if err != nil {
 			m.fail(d, err)
 			continue
@@ -58,7 +58,7 @@ func (d *directory) has(name string) bool {
 	return err == nil
 }
 
-func closedBefore(in evidence.Dir, brokerEpoch int64) bool {
+func closedBefore(in dataloss.Dir, brokerEpoch int64) bool {
 	return in.BrokerEpoch >= 0 && in.BrokerEpoch < brokerEpoch
 }
 
@@ -152,7 +152,7 @@ func (v *Inventory) UpdateBrokerEpoch(brokerEpoch int64) {
 		if !v.dirs[d].Clean {
 			return nil
 		}
-		starts := evidence.LocalStarts{BrokerEpoch: brokerEpoch, Offsets: v.dirs[d].LocalStarts.Offsets}
+		starts := dataloss.LocalStarts{BrokerEpoch: brokerEpoch, Offsets: v.dirs[d].LocalStarts.Offsets}
 		if err := d.writeLocalStarts(starts); err != nil {
 			return err
 		}

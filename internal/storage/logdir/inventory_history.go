@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/evidence"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/dataloss"
 )
 
 // A broker in a cluster adds a log to a checkpoint before the first append; see [Manager.CreateAll]. The checkpoints
@@ -40,7 +40,7 @@ func (v *Inventory) HadLog(tp kafka.TopicPartition, topicID, lastSeen kafka.UUID
 		sawAny = sawAny || err == nil // checkpoint entries outlive a deleted log by a few seconds
 	}
 	for _, in := range v.dirs {
-		if reached, _ := in.Existed(tp, evidence.History{Recreated: sawAny && !sawThis}); reached.Certain {
+		if reached, _ := in.Existed(tp, dataloss.History{Recreated: sawAny && !sawThis}); reached.Certain {
 			return true
 		}
 	}

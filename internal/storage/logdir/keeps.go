@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 )
 
 // Keeps reports whether the node still has a directory of a partition: one in use, or a -delete or -stray directory

@@ -14,7 +14,7 @@ import (
 	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/restore"
+	"tidemark/internal/storage/integrity/selfheal"
 	"tidemark/vfs"
 )
 
@@ -178,15 +178,15 @@ func (k *keptDirs) all() (partitionDirs []*keptDir) {
 
 // spaceOf returns the space check and the reservations of a partition's file system, which log directories may share.
 func (m *Manager) spaceOf(d *directory, partitionDir string, mayBeLink bool,
-) (short func(bytes int64) bool, _ *restore.ReservedSpace) {
+) (short func(bytes int64) bool, _ *selfheal.ReservedSpace) {
 	path, device := d.path, d.device
 	if mayBeLink {
 		if there, ok := placeOf(d.fs, partitionDir); ok && there.Device != device {
 			path, device = partitionDir, there.Device
 		}
 	}
-	reserved, _ := m.reserved.LoadOrStore(device, new(restore.ReservedSpace))
-	return func(bytes int64) bool { return m.isShortOfSpace(path, bytes) }, reserved.(*restore.ReservedSpace)
+	reserved, _ := m.reserved.LoadOrStore(device, new(selfheal.ReservedSpace))
+	return func(bytes int64) bool { return m.isShortOfSpace(path, bytes) }, reserved.(*selfheal.ReservedSpace)
 }
 
 func (m *Manager) isShortOfSpace(path string, bytes int64) bool {

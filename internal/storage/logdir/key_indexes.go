@@ -8,7 +8,7 @@ import (
 	"tidemark/internal/base/await"
 	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/keyindexer"
+	"tidemark/internal/storage/jobs/keyindexer"
 )
 
 // keyIndexBackoff is the time before a failed build is tried again.

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"io/fs"
 
-	"tidemark/internal/storage/evidence"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/dataloss"
 	"tidemark/vfs"
 )
 
 // writeLocalStarts does nothing if there are no offsets.
-func (d *directory) writeLocalStarts(l evidence.LocalStarts) error {
+func (d *directory) writeLocalStarts(l dataloss.LocalStarts) error {
 	if len(l.Offsets) == 0 {
 		return nil
 	}
@@ -24,7 +24,7 @@ func (d *directory) writeLocalStarts(l evidence.LocalStarts) error {
 
 // saveLocalStarts records the local log start offsets of a directory's tiered replicas at a clean shutdown.
 func (m *Manager) saveLocalStarts(d *directory, brokerEpoch int64) error {
-	now := evidence.LocalStarts{BrokerEpoch: brokerEpoch, Offsets: map[string]int64{}}
+	now := dataloss.LocalStarts{BrokerEpoch: brokerEpoch, Offsets: map[string]int64{}}
 	for tp, log := range m.onlineLogs(d) {
 		if m.opts.Replicated && log.Tiered() {
 			now.Offsets[tp.String()] = log.FirstBaseOffset()

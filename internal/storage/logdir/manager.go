@@ -11,10 +11,10 @@ import (
 
 	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/cleaner"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/scrub"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/jobs/cleaner"
+	"tidemark/internal/storage/jobs/scrub"
 	"tidemark/vfs"
 )
 
@@ -43,7 +43,7 @@ type Manager struct {
 	misplaced map[kafka.TopicPartition]kafka.UUID
 
 	watchingSpace sync.Once
-	reserved      sync.Map // a *restore.ReservedSpace for each device number
+	reserved      sync.Map // a *selfheal.ReservedSpace for each device number
 
 	moves    moves
 	kept     keptDirs

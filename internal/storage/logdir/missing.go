@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/evidence"
+	"tidemark/internal/storage/integrity/dataloss"
 )
 
 // MissingPartition describes a partition whose directory has disappeared from a log directory.
@@ -32,8 +32,8 @@ func (m *Manager) FindMissing(tp kafka.TopicPartition, id kafka.UUID) (MissingPa
 		if future := m.futures[tp]; future != nil && future.dir == d {
 			continue // the checkpoint entries describe the future replica
 		}
-		in := evidence.Dir{RecoveryPoints: d.recoveryPoints, HighWatermarks: d.highWatermarks, StartOffsets: d.startOffsets}
-		switch reached, existed := in.Existed(tp, evidence.History{Created: d.formatted && d.meta.DirectoryID == id}); {
+		in := dataloss.Dir{RecoveryPoints: d.recoveryPoints, HighWatermarks: d.highWatermarks, StartOffsets: d.startOffsets}
+		switch reached, existed := in.Existed(tp, dataloss.History{Created: d.formatted && d.meta.DirectoryID == id}); {
 		case reached.File != "":
 			return MissingPartition{Dir: d.path, End: reached.Offset, Records: reached.Offset - d.startOffsets[tp]}, true
 		case existed:

@@ -8,7 +8,7 @@ import (
 	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 )
 
 // A partition moves to another log directory in three stages. This file begins and cancels moves, move_copy.go fills

@@ -7,7 +7,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/scrub"
+	"tidemark/internal/storage/jobs/scrub"
 )
 
 const (

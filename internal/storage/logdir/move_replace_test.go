@@ -5,8 +5,8 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/test/harness/must"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 )
 
 // PauseFunc calls fn while a partition's appends and reads and all metadata changes are blocked. Afterwards the

@@ -16,11 +16,11 @@ import (
 	"time"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/cleaner"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/verification"
+	"tidemark/internal/storage/jobs/cleaner"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/trial"
@@ -315,7 +315,7 @@ func TestMovedPartitionHasTheSameFiles(t *testing.T) {
 	}
 	for _, name := range names(t, m.disk, old) {
 		same := bytes.Equal(mustRead(t, m.disk, old+"/"+name), mustRead(t, m.disk, "/e/a-0/"+name))
-		if !same && name != seals.File && !strings.HasPrefix(name, layout.FileName(m.log().ActiveBaseOffset(), "")) {
+		if !same && name != verification.File && !strings.HasPrefix(name, layout.FileName(m.log().ActiveBaseOffset(), "")) {
 			t.Errorf("%s differs", name)
 		}
 	}
@@ -375,7 +375,7 @@ func TestInterruptedMove(t *testing.T) {
 		"untouched":       {func(*mover, string) {}, true, 0},
 		"segment missing": {func(m *mover, copied string) { remove(t, m.disk, copied+second) }, false, 0},
 		"flipped bits": {func(m *mover, copied string) {
-			remove(t, m.disk, copied+"/"+seals.File)
+			remove(t, m.disk, copied+"/"+verification.File)
 			zero(t, m.disk, copied+second, 70, 2)
 		}, false, 0},
 		"original lost records": {func(m *mover, _ string) {

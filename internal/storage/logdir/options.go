@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/cleaner"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/disk/filecache"
 	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/jobs/cleaner"
 	"tidemark/record"
 	"tidemark/vfs"
 )

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 )
 
 // foundDir is a partition directory in a directory listing.

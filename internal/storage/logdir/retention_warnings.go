@@ -6,9 +6,9 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/logview"
-	"tidemark/internal/storage/retentionwarn"
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/jobs/retentionwarn"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"maps"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/format/checkpoint"
 )
 
 // A checkpoint entry has a topic name and a partition, but no topic id. After a crash it is applied to whichever log

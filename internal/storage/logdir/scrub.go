@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/scrub"
+	"tidemark/internal/storage/jobs/scrub"
 )
 
 // scrubPause is the time between two steps of a scrub (a background checksum verification). Each step reads the bytes

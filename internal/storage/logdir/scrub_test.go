@@ -8,7 +8,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/seals"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/vfs"
 )
 
@@ -34,7 +34,7 @@ func TestScrubIsRateLimited(t *testing.T) {
 	if err := s.Close(-1); err != nil {
 		t.Fatal(err)
 	}
-	if err := fsys.Remove("/d/t-0/" + seals.File); err != nil {
+	if err := fsys.Remove("/d/t-0/" + verification.File); err != nil {
 		t.Fatal(err)
 	}
 	s, err = Open(o)

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 
 	"tidemark/internal/base/parallel"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
 

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/vfs"
 )
 

@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 )
 
 // withoutDuplicates resolves partitions that are in two log directories. That happens when a disk comes back after its

@@ -7,7 +7,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 )
 
 // unservedDirs tracks the partition directories that exist but are not served. Manager.mu guards it.

@@ -7,7 +7,7 @@ import (
 	"math"
 
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/summary"
+	"tidemark/internal/storage/index/summary"
 	"tidemark/record"
 	"tidemark/vfs"
 )

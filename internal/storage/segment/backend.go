@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/summary"
+	"tidemark/internal/storage/index/summary"
 )
 
 // backend is the behavior that differs between a [localSegment] and a [RemoteSegment]. A local segment can afford to

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/disk/filecache"
 	"tidemark/internal/storage/index"
 	"tidemark/record"
 	"tidemark/vfs"

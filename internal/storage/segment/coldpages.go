@@ -3,7 +3,7 @@ package segment
 import (
 	"math"
 
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/disk/filecache"
 	"tidemark/vfs"
 )
 

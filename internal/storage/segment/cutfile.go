@@ -8,7 +8,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/disk/filecache"
 	"tidemark/internal/storage/index"
 	"tidemark/record"
 )

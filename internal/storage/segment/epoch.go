@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/record"
 )
 

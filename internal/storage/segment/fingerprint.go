@@ -3,7 +3,7 @@ package segment
 import (
 	"errors"
 
-	"tidemark/internal/storage/summary"
+	"tidemark/internal/storage/index/summary"
 )
 
 var errOutdated = errors.New("the log has changed since the file was written")

@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/summary"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/index/summary"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"

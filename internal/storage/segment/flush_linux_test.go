@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/disk/filecache"
 	"tidemark/vfs"
 )
 

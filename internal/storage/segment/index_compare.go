@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/summary"
+	"tidemark/internal/storage/index/summary"
 	"tidemark/record"
 )
 

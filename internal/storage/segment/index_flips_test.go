@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/storage/filter"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/search/filter"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/trial"
 )

@@ -8,9 +8,9 @@ import (
 	"log/slog"
 	"path/filepath"
 
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 )
 
 // These reasons for a rebuild do not indicate a fault, so they are not logged as warnings.

@@ -6,8 +6,8 @@ import (
 	"io/fs"
 	"path/filepath"
 
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
 

@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"os"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
 

@@ -4,9 +4,9 @@ import (
 	"io"
 	"io/fs"
 
-	"tidemark/internal/storage/keyindex"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/summary"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/index/keyindex"
+	"tidemark/internal/storage/index/summary"
 	"tidemark/vfs"
 )
 

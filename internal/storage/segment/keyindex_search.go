@@ -4,8 +4,8 @@ import (
 	"errors"
 	"io/fs"
 
-	"tidemark/internal/storage/filter"
-	"tidemark/internal/storage/keyindex"
+	"tidemark/internal/storage/index/keyindex"
+	"tidemark/internal/storage/search/filter"
 )
 
 // stretchesByKey returns false if the segment has no usable key index. A failure of object storage is an error, because

@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/summary"
+	"tidemark/internal/storage/index/summary"
 )
 
 // noLargest returns the largest timestamp of an empty segment.

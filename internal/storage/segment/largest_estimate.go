@@ -1,8 +1,8 @@
 package segment
 
 import (
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 )
 
 // EstimateLargest is like [Segment.LargestTimestamp], but for a segment without [Metadata] it may read only the end of

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"tidemark/internal/storage/filter"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/search/filter"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"

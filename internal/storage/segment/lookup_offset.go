@@ -6,10 +6,10 @@ import (
 	"math"
 	"os"
 
-	"tidemark/internal/storage/batchlog"
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/disk/filecache"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/summary"
+	"tidemark/internal/storage/index/summary"
 	"tidemark/record"
 )
 

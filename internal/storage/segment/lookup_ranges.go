@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/summary"
+	"tidemark/internal/storage/index/summary"
 )
 
 // This file chooses the byte ranges that a timestamp lookup scans, from the indexes or from the timestamp summary. The

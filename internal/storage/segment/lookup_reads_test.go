@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/internal/storage/filecache"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/summary"
+	"tidemark/internal/storage/disk/filecache"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/index/summary"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/summary"
+	"tidemark/internal/storage/index/summary"
 	"tidemark/record"
 )
 

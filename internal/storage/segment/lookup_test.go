@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 	"tidemark/test/harness/must"
 )
 

@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/summary"
+	"tidemark/internal/storage/index/summary"
 )
 
 // OffsetForTime returns the first record of a log whose timestamp is at least ts, or false if there is none. Timestamps

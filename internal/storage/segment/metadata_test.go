@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/disk/filecache"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
 )

@@ -1,6 +1,6 @@
 package segment
 
-import "tidemark/internal/storage/batchlog"
+import "tidemark/internal/storage/format/batchlog"
 
 // VerifiedRange is a part of a segment that may be served. Only End is set if the part is empty, or if its batches were
 // appended so recently that they need no verification.

@@ -3,8 +3,8 @@ package segment
 import (
 	"errors"
 
-	"tidemark/internal/storage/batchlog"
-	"tidemark/internal/storage/summary"
+	"tidemark/internal/storage/format/batchlog"
+	"tidemark/internal/storage/index/summary"
 	"tidemark/record"
 )
 

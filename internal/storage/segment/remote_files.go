@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"tidemark/internal/storage/batchlog"
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/disk/filecache"
+	"tidemark/internal/storage/format/batchlog"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
 

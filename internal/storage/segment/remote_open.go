@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/disk/filecache"
 	"tidemark/internal/storage/index"
 	"tidemark/vfs"
 )

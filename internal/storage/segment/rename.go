@@ -5,7 +5,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
 

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
 )

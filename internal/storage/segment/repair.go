@@ -1,7 +1,7 @@
 package segment
 
 import (
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/internal/storage/index"
 	"tidemark/record"
 )

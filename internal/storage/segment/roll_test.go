@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"
 )

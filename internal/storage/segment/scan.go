@@ -5,7 +5,7 @@ import (
 	"errors"
 	"sync"
 
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/internal/storage/index"
 	"tidemark/record"
 )

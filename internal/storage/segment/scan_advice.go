@@ -1,7 +1,7 @@
 package segment
 
 import (
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/disk/filecache"
 	"tidemark/record"
 )
 

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"errors"
 
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/summary"
+	"tidemark/internal/storage/index/summary"
 )
 
 // Scrubbed reports whether an inactive segment has a seal (verification record) and a timestamp summary. It opens none

@@ -3,7 +3,7 @@ package segment
 import (
 	"fmt"
 
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/internal/storage/index"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 )

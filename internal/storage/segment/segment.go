@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"tidemark/internal/base/locks"
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
 )
 
 // Config holds the topic configs that concern a segment. They are fixed when the segment is created or opened.

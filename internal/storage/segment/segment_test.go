@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 )
 
 func offsets(t testing.TB, s *Segment) string {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
 

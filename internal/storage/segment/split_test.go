@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/test/harness/must"
 )
 

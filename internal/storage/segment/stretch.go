@@ -3,8 +3,8 @@ package segment
 import (
 	"math"
 
-	"tidemark/internal/storage/filter"
-	"tidemark/internal/storage/summary"
+	"tidemark/internal/storage/index/summary"
+	"tidemark/internal/storage/search/filter"
 )
 
 // Stretch is a range of consecutive batches in one segment.

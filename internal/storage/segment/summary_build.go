@@ -4,8 +4,8 @@ import (
 	"errors"
 	"math"
 
-	"tidemark/internal/storage/batchlog"
-	"tidemark/internal/storage/summary"
+	"tidemark/internal/storage/format/batchlog"
+	"tidemark/internal/storage/index/summary"
 	"tidemark/record"
 )
 

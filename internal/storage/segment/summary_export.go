@@ -3,7 +3,7 @@ package segment
 import (
 	"math"
 
-	"tidemark/internal/storage/summary"
+	"tidemark/internal/storage/index/summary"
 )
 
 // LacksExactSummary reports whether a new timestamp summary would let time range scans skip more, or replace one that

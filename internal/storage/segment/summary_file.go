@@ -6,9 +6,9 @@ import (
 	"io/fs"
 	"os"
 
-	"tidemark/internal/storage/filecache"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/summary"
+	"tidemark/internal/storage/disk/filecache"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/index/summary"
 	"tidemark/vfs"
 )
 

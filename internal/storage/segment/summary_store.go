@@ -3,8 +3,8 @@ package segment
 import (
 	"sync/atomic"
 
-	"tidemark/internal/storage/filecache"
-	"tidemark/internal/storage/summary"
+	"tidemark/internal/storage/disk/filecache"
+	"tidemark/internal/storage/index/summary"
 )
 
 // smallLogBytes is the size up to which a lookup may as well scan the whole log. Such a segment gets no timestamp

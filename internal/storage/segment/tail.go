@@ -2,7 +2,7 @@ package segment
 
 import (
 	"tidemark/internal/base/locks"
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/internal/storage/index"
 )
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
 )
 
 // TruncationPosition returns the position at which to truncate so that the log ends below offset. That is the start of

@@ -5,9 +5,9 @@ import (
 	"sync"
 	"testing"
 
-	"tidemark/internal/storage/filecache"
+	"tidemark/internal/storage/disk/filecache"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/internal/storage/index"
 	"tidemark/record"
 )

@@ -6,8 +6,8 @@ import (
 	"syscall"
 	"testing"
 
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs/faultfs"

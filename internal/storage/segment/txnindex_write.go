@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
-	"tidemark/internal/storage/layout"
 	"tidemark/vfs"
 )
 

@@ -1,6 +1,6 @@
 package segment
 
-import "tidemark/internal/storage/batchlog"
+import "tidemark/internal/storage/format/batchlog"
 
 // Verify checks the batches that begin in [pos, upTo), and records any corruption. It returns upTo, or the start of the
 // first corruption. A batch must begin at pos, and no batch may reach past end.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 )
 
 // MetadataTopic lists the remote segments of a cluster.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/record"
 	"tidemark/test/harness/node"
 	"tidemark/test/harness/oracle"

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/segment"
 	"tidemark/test/harness/recording"
 	"tidemark/vfs"

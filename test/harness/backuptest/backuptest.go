@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"tidemark/internal/offline/backup"
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 )

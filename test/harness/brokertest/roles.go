@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 )
 
 // clusterRoleTests holds the *testing.T of each running test whose nodes have the cluster role.

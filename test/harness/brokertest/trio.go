@@ -24,7 +24,7 @@ import (
 	"tidemark/internal/broker/ids"
 	"tidemark/internal/cluster/metadata/metalog"
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/record"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/must"

@@ -12,8 +12,8 @@ import (
 
 	"tidemark/internal/cluster/metadata/metalog"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )

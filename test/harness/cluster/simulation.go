@@ -19,7 +19,7 @@ import (
 	"tidemark/internal/offline/target"
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/offline/verifybucket"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/internal/storage/tier/objects"
 	"tidemark/test/harness/ledger"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"tidemark/internal/storage/logview"
+	"tidemark/internal/storage/commitlog/logview"
 )
 
 // Log is a commitlog.Log.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
 

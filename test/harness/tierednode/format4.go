@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"tidemark/internal/cluster/metadata/metalog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"

@@ -15,7 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/test/harness/cluster"
 	"tidemark/test/harness/cluster/scenario"
 	"tidemark/test/harness/must"

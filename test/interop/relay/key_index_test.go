@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/filter"
+	"tidemark/internal/storage/search/filter"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/oracle"

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/record"
 	"tidemark/test/golden"
 	"tidemark/test/harness/must"

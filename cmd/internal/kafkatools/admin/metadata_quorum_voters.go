@@ -18,7 +18,7 @@ import (
 	"tidemark/cmd/internal/kafkatools/argparse"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/vfs"
 )
 

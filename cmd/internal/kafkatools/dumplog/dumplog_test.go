@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"tidemark/cmd/internal/cli/clitest"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 	"tidemark/test/golden"
 )

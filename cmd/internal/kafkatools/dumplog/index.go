@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/record"
 )
 

@@ -12,7 +12,7 @@ import (
 	"tidemark/cmd/internal/clusterlog"
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/scan"
-	"tidemark/internal/storage/logsearch"
+	"tidemark/internal/storage/search/logsearch"
 )
 
 const (

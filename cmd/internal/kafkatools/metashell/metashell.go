@@ -14,7 +14,7 @@ import (
 	"tidemark/cmd/internal/kafkatools/argparse"
 	"tidemark/internal/cluster/metadata/metalog"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 )
 
 // info prints the directories, the identity of the first formatted one, and any problems.

@@ -21,7 +21,7 @@ import (
 	"tidemark/internal/config/provider"
 	"tidemark/internal/java/textfile"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/vfs"
 )
 

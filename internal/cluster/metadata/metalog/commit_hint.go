@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
 

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"syscall"
 
-	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/batchlog"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 )

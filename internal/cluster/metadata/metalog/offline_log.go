@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/batchlog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/batchlog"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 )

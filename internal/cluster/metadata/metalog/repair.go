@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 )

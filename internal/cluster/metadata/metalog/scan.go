@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"tidemark/internal/storage/batchlog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/batchlog"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 	"tidemark/vfs"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
 

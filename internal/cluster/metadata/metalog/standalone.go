@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 )
 

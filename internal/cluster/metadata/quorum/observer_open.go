@@ -6,7 +6,7 @@ import (
 
 	"tidemark/internal/cluster/metadata/metalog"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 )
 
 // open loads the newest snapshot. Later records are not applied until a controller reports which of them are committed.

@@ -20,7 +20,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"

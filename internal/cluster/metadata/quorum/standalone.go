@@ -14,7 +14,7 @@ import (
 	"tidemark/internal/cluster/metadata/metalog"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
 

@@ -20,7 +20,7 @@ import (
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/state"
 	"tidemark/record"

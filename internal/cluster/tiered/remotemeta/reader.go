@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"tidemark/internal/base/await"
-	"tidemark/internal/storage/batchlog"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/state"
 	"tidemark/record"

@@ -14,7 +14,7 @@ import (
 
 	"tidemark/internal/base/locks"
 	"tidemark/internal/config"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/tier"
 	"tidemark/vfs"
 )

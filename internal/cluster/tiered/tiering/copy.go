@@ -9,7 +9,7 @@ import (
 	"tidemark/internal/cluster/metadata/controller"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/state"
-	"tidemark/internal/storage/upload"
+	"tidemark/internal/storage/tier/upload"
 )
 
 // copier is the state of the copy job during one term (a leader epoch in which this node leads).

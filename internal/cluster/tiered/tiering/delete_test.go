@@ -9,7 +9,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/s3test"

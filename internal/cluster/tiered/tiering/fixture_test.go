@@ -16,7 +16,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/keyindexer"
+	"tidemark/internal/storage/jobs/keyindexer"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/objects"

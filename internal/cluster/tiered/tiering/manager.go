@@ -19,7 +19,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/keyindexer"
+	"tidemark/internal/storage/jobs/keyindexer"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/objects"
 	"tidemark/internal/storage/tier/state"

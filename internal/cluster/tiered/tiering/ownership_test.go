@@ -9,7 +9,7 @@ import (
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/s3test"

@@ -10,7 +10,7 @@ import (
 	"tidemark/internal/human"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/objects"
-	"tidemark/internal/storage/upload"
+	"tidemark/internal/storage/tier/upload"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/batchlog"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/record"
 )
 

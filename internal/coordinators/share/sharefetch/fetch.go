@@ -12,7 +12,7 @@ import (
 	"tidemark/internal/coordinators/share"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/readpool"
+	"tidemark/internal/storage/disk/readpool"
 )
 
 // Fetch is one request for records. The caller fills the exported fields and passes it to Manager.Fetch.

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 )
 
 func (f *fileStore) List(ctx context.Context, q Query) ([]Object, error) {

@@ -9,7 +9,7 @@ import (
 	"math"
 	"sort"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"

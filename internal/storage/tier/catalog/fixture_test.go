@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/objects"

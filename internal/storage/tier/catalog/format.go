@@ -12,7 +12,7 @@ import (
 	"slices"
 
 	"tidemark/internal/kafka/wire"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/tier"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"tidemark/internal/human"
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/objects"
 	"tidemark/internal/storage/tier/state"

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sort"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/segment"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/objects"

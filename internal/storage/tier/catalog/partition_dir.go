@@ -6,9 +6,9 @@ import (
 	"math"
 	"path/filepath"
 
-	"tidemark/internal/storage/checkpoint"
-	"tidemark/internal/storage/layout"
-	"tidemark/internal/storage/producerstate"
+	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/tier/objects"
 	"tidemark/internal/storage/tier/state"
 	"tidemark/record"

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"tidemark/internal/kafka/wire"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/objects"
 	"tidemark/record"

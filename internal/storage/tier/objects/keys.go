@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/download"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"tidemark/internal/storage/layout"
+	"tidemark/internal/storage/format/layout"
 )
 
 // LeaderEpochs is the file suffix for a segment's leader-epoch-checkpoint, which covers the log up to the segment's

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 )
 
 func TestRemoteSegmentsCorrectEpochsThatHideThem(t *testing.T) {

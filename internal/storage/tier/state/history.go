@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"tidemark/internal/base/ordered"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/tier"
 )
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/segment"
 	"tidemark/internal/storage/tier"
 )

@@ -8,7 +8,7 @@ import (
 	"tidemark/internal/base/locks"
 	"tidemark/internal/base/ordered"
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/tier"
 )
 

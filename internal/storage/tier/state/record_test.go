@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/tier"
 )
 

@@ -3,7 +3,7 @@ package state
 import (
 	"sort"
 
-	"tidemark/internal/storage/checkpoint"
+	"tidemark/internal/storage/format/checkpoint"
 )
 
 // Log holds the offsets and epochs of a replica's log that the upload and retention rules need.

@@ -1,0 +1,23 @@
+package deletedfiles
+
+import (
+	"testing"
+	"time"
+)
+
+func TestEvictionHurriesAtItsDeadlineOrAtClose(t *testing.T) {
+	var q Queue
+	var now time.Time
+	clock := func() time.Time { return now }
+	hurry := q.evictionDeadline(clock)
+	if now = now.Add(maxEviction - 1); hurry() {
+		t.Error("the eviction ends before its deadline")
+	}
+	if now = now.Add(1); !hurry() {
+		t.Error("the eviction goes on after its deadline")
+	}
+	hurry = q.evictionDeadline(clock)
+	if q.Close(); !hurry() {
+		t.Error("the eviction goes on in a closed log")
+	}
+}

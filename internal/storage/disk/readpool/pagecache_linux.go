@@ -1,0 +1,42 @@
+package readpool
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"golang.org/x/sys/unix"
+
+	"tidemark/internal/storage/disk/filecache"
+)
+
+const seesPageCache = true
+
+// noCachestat is set if the kernel lacks cachestat(2), which was added in Linux 6.5.
+var noCachestat atomic.Bool
+
+// Resident reports whether a file range is in the page cache, so that reading it will not block on the disk. The result
+// is a hint, because pages can be loaded or evicted at any time.
+func Resident(fd uintptr, pos, n int64) bool {
+	if !noCachestat.Load() {
+		var in unix.CachestatRange
+		var out unix.Cachestat_t
+		in.Off, in.Len = uint64(pos), uint64(n)
+		err := unix.Cachestat(uint(fd), &in, &out, 0)
+		if err == nil && out.Cache == 0 { // on overlayfs, only mincore sees the pages of the underlying file
+			pages, err := filecache.Residency(fd, pos, n)
+			return err == nil && !slices.Contains(pages, 0)
+		}
+		if err == nil {
+			return out.Cache >= uint64((pos+n-1)/pageSize-pos/pageSize+1)
+		}
+		noCachestat.Store(err == unix.ENOSYS)
+	}
+	return probe(fd, pos) && probe(fd, pos+n-1)
+}
+
+// probe reports whether the page at a position is in memory.
+func probe(fd uintptr, pos int64) bool {
+	var b [1]byte
+	_, err := unix.Preadv2(int(fd), [][]byte{b[:]}, pos, unix.RWF_NOWAIT)
+	return err != unix.EAGAIN
+}

@@ -1,0 +1,268 @@
+package selfheal
+
+import (
+	"errors"
+	"slices"
+
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/jobs/scrub"
+	"tidemark/internal/storage/segment"
+	"tidemark/record"
+)
+
+// lossSurvey splits the damage of a log into the parts that another replica can supply and those that are lost.
+type lossSurvey struct {
+	repair
+	consent LossConsent
+	report  LossReport
+	running map[int64]bool   // the producers that had an open transaction just before the segments were pinned
+	damaged []damagedSegment // up to the last one with a lost part; the ordinary repair handles the later ones
+}
+
+type damagedSegment struct {
+	*segment.Segment
+	parts []damagedPart
+}
+
+// damagedPart is a patch with a single source. Only the last part of a corrupt range replaces any bytes.
+type damagedPart struct {
+	patch
+	lost *LostRange // nil if the source is another replica
+}
+
+func (s *lossSurvey) run() error {
+	if err := s.reread(); err != nil {
+		return err
+	}
+	s.running = map[int64]bool{}
+	for _, e := range s.Log.ActiveProducers() {
+		s.running[e.ProducerID] = e.CurrentTxnFirstOffset >= 0
+	}
+	held, err := s.Log.Snapshot(logview.All)
+	if err != nil {
+		return err
+	}
+	defer held.Release()
+	s.view, s.compacted = held, s.Config.CleanupPolicy.Compact()
+	s.report = LossReport{Lost: []*LostRange{}, Repairable: []RepairableRange{}, CutFiles: []string{}}
+	needed := 0
+	for i, one := range held.Segments[:len(held.Segments)-1] {
+		s.compacted = s.compacted || one.Corrupt() && one.BaseOffset() < s.FirstDirty
+		before := len(s.report.Lost)
+		if err := s.surveySegment(i); err != nil {
+			return err
+		}
+		if len(s.report.Lost) > before {
+			needed = len(s.damaged)
+		}
+	}
+	if s.damaged, s.report.Compacted = s.damaged[:needed], s.compacted; needed == 0 {
+		return nil
+	}
+	if err := s.checkNotUploaded(); err != nil {
+		return err
+	}
+	return s.surveyTransactions()
+}
+
+// reread completes the known corruption of the segments that have some, or that the operator has named. Only an
+// inactive segment can be checked and replaced, so the log may have to roll first.
+func (s *lossSurvey) reread() error {
+	suspect := func(v *logview.Snapshot, i int) bool {
+		named := func(o OffsetSpan) bool { return o.First < v.NextOffset(i) && v.Segments[i].BaseOffset() <= o.Last }
+		return v.Segments[i].Corrupt() || slices.ContainsFunc(s.consent.Offsets, named)
+	}
+	v, err := s.Log.Snapshot(logview.None)
+	if err != nil {
+		return err
+	}
+	if v.End > v.Active().BaseOffset() && suspect(v, len(v.Segments)-1) {
+		if err := s.Log.Roll(); err != nil {
+			return err
+		}
+	}
+	held, err := s.Log.Snapshot(logview.All)
+	if err != nil {
+		return err
+	}
+	defer held.Release()
+	for i, one := range held.Segments[:len(held.Segments)-1] {
+		if suspect(held, i) {
+			if err := scrub.Reread(s.Log.Seals(), one.Recheck(), func(int) error { return s.ctx.Err() }); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// checkNotUploaded refuses to give up records that are in object storage.
+func (s *lossSurvey) checkNotUploaded() error {
+	highest, err := s.HighestUploaded()
+	if err != nil {
+		return refuseLoss("cannot tell whether object storage has a copy; try again later: %v", err)
+	}
+	if first := s.report.Lost[0].First; first <= highest {
+		return refuseLoss("object storage has a copy of offset %d; lower the topic's local.retention.ms until the broker "+
+			"has deleted the local segment", first)
+	}
+	return nil
+}
+
+// damageIn returns the corrupt ranges and holes of inactive segment i. A log without other replicas does not track its
+// holes, so there a gap after the segment counts as one, unless compaction explains it.
+func (s *lossSurvey) damageIn(i int) ([]segment.Corruption, error) {
+	one, next := s.view.Segments[i], s.view.NextOffset(i)
+	all := one.Corruption()
+	if len(s.sources) > 0 || s.compacted || next <= max(s.view.Start, s.FirstDirty) {
+		return all, nil
+	}
+	size, err := one.Size()
+	if err != nil || len(all) > 0 && all[len(all)-1].End >= size {
+		return all, err
+	}
+	end, _, err := one.QuickEnd(size)
+	if len(one.Corruption()) != len(all) {
+		return nil, logview.ErrChanged
+	}
+	if err == nil && end < next {
+		all = append(all, segment.Corruption{Pos: size, End: size, From: end, To: next})
+	}
+	return all, err
+}
+
+func (s *lossSurvey) surveySegment(i int) error {
+	all, err := s.damageIn(i)
+	if err != nil || len(all) == 0 {
+		return err
+	}
+	d := damagedSegment{Segment: s.view.Segments[i]}
+	for j, c := range all {
+		if c.To = min(c.To, s.view.NextOffset(i)); !s.compacted {
+			wider, err := d.WithDoubtfulSuccessor(c)
+			if err != nil {
+				return err
+			}
+			if j == len(all)-1 || wider.To <= all[j+1].From {
+				c = wider
+			}
+		}
+		pos := c.Pos
+		if c.From < s.view.Start { // as in plan
+			pos, d.parts = 0, nil
+		}
+		parts, err := s.split(c)
+		if err != nil {
+			return err
+		}
+		for _, p := range append(parts, damagedPart{}) {
+			if p.Pos, p.End = pos, pos; p.lost != nil {
+				p.lost.onlyData = isOneDataBatch(d.Segment, c)
+			}
+			d.parts = append(d.parts, p)
+		}
+		d.parts[len(d.parts)-1].End = c.End
+	}
+	s.damaged = append(s.damaged, d)
+	return nil
+}
+
+// isOneDataBatch reports whether a corrupt range still has a header that matches its size and offsets, and that cannot
+// be a marker's with a flipped bit.
+func isOneDataBatch(s *segment.Segment, c segment.Corruption) bool {
+	header := make([]byte, record.HeaderSize)
+	if _, err := s.Log().ReadAt(header, c.Pos); err != nil {
+		return false
+	}
+	h, err := record.ParseHeader(header)
+	return err == nil && int64(h.SizeBytes) == c.End-c.Pos && h.BaseOffset == c.From && h.NextOffset() == c.To &&
+		!h.IsControl() && (h.SizeBytes != markerBytes || h.IsTransactional() && h.BaseSequence >= 0)
+}
+
+// markerBytes is the size of a batch with a transaction marker.
+const markerBytes = 78
+
+// split asks the sources for each offset of a damaged range.
+func (s *lossSurvey) split(c segment.Corruption) (parts []damagedPart, err error) {
+	lacksUntil, responses := make([]int64, len(s.sources)), make([]ReplicaResponse, len(s.sources))
+	for next := max(c.From, s.view.Start); next < c.To; next = parts[len(parts)-1].To {
+		var p damagedPart
+		p.From, p.To = next, c.To
+		for i, source := range s.sources {
+			if lacksUntil[i] <= next {
+				var end int64
+				if end, lacksUntil[i], responses[i] = s.ask(source, next, c.To); end > next {
+					p.To, p.sources = end, s.sources[i:i+1]
+					break
+				}
+			}
+			p.To = min(p.To, lacksUntil[i])
+		}
+		if p.sources != nil {
+			s.report.Repairable = append(s.report.Repairable, RepairableRange{OffsetSpan{next, p.To - 1}, p.sources[0].Broker})
+			if next == s.view.Start {
+				p.From = c.From // the log start offset may be inside a batch
+			}
+			if p.content, err = s.fetch(p.patch, nil); err == nil && p.content.overlaps {
+				err = logview.ErrChanged
+			}
+			parts = append(parts, p)
+		} else {
+			parts = s.addLost(parts, p, c, responses)
+		}
+		if err = errors.Join(err, s.ctx.Err()); err != nil {
+			return nil, err
+		}
+	}
+	return parts, nil
+}
+
+// addLost appends a lost part, or extends the last one.
+func (s *lossSurvey) addLost(parts []damagedPart, p damagedPart, c segment.Corruption, responses []ReplicaResponse,
+) []damagedPart {
+	if len(parts) == 0 || parts[len(parts)-1].lost == nil {
+		p.lost = &LostRange{OffsetSpan: OffsetSpan{First: p.From}, Cause: "its segment file is missing or truncated",
+			NextTimestamp: record.NoTimestamp, Replicas: slices.Clone(responses), Transactions: []*InterruptedTxn{}}
+		if c.Pos < c.End {
+			p.lost.Cause = "its copy is corrupt: " + c.Err.Reason
+		}
+		parts, s.report.Lost = append(parts, p), append(s.report.Lost, p.lost)
+	}
+	last := &parts[len(parts)-1]
+	last.To, last.lost.Last, last.lost.MaxRecords = p.To, p.To-1, p.To-last.From
+	for i, r := range responses {
+		if r.Unavailable {
+			last.lost.Replicas[i] = r
+		}
+	}
+	return parts
+}
+
+// ask finds out that a source has the offsets [from, end), and that it cannot supply [end, until).
+func (s *lossSurvey) ask(source Source, from, to int64) (end, until int64, why ReplicaResponse) {
+	for end = from; end < to; {
+		batches, err := s.fetchFrom(source, end)
+		var noCopy *NoCopyError
+		switch {
+		case len(batches) > 0:
+		case errors.As(err, &noCopy):
+			return end, max(noCopy.Until, end+1), ReplicaResponse{source.Broker, noCopy.Reason, false}
+		case errors.As(err, new(*record.CorruptError)): // Kafka sends corrupt batches
+			return end, end + 1, ReplicaResponse{source.Broker, "its copy is corrupt too", false}
+		default:
+			return end, to, ReplicaResponse{source.Broker, err.Error(), true}
+		}
+		for _, b := range batches {
+			switch b = clipPlaceholder(b, end, to); {
+			case b.BaseOffset > end && !s.compacted:
+				return end, b.BaseOffset, ReplicaResponse{source.Broker, "its log has a gap there", false}
+			case b.BaseOffset >= to:
+				return to, to, why
+			case b.BaseOffset < end && end > s.view.Start || b.LastOffset >= to:
+				return end, b.NextOffset(), ReplicaResponse{source.Broker, "its batches do not fit into the range", true}
+			}
+			end = b.NextOffset()
+		}
+	}
+	return end, to, why
+}

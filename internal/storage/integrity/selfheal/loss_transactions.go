@@ -1,0 +1,358 @@
+package selfheal
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"slices"
+
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/format/producerstate"
+	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/segment"
+	"tidemark/record"
+)
+
+// A lost range may have held the marker of a transaction that was open at its start. Without that marker, the earlier
+// records would take the outcome of the producer's next transaction, or block read_committed consumers forever. Unless
+// the log proves what happened, the operator has to decide. A missing entry in the transaction index does not prove a
+// commit, because the index may have been rebuilt from the corrupt log.
+
+// Outcome says what becomes of the records that a transaction wrote before a lost range.
+type Outcome string
+
+// Abort and Commit put a marker into the range. Continue leaves the decision to the producer's next marker.
+const (
+	Abort    Outcome = "abort"
+	Commit   Outcome = "commit"
+	Continue Outcome = "continue"
+)
+
+// InterruptedTxn is a transaction that was open at the start of a lost range.
+type InterruptedTxn struct {
+	ProducerID  int64 `json:"producer_id"`
+	FirstOffset int64 `json:"first_offset"`
+	// Outcome is proven if Known is set. Otherwise it is the operator's choice, or else a suggestion.
+	Outcome Outcome `json:"outcome"`
+	Known   bool    `json:"known"`
+	// Ended means that its marker was certainly in a lost range.
+	Ended bool `json:"ended"`
+	// NextMarker is the producer's first marker after the range, if there is one.
+	NextMarker Outcome `json:"next_marker,omitempty"`
+
+	lost             *LostRange
+	epoch            int16
+	coordinatorEpoch int32
+	lastSequence     int32
+	earlier          *InterruptedTxn // the same transaction at the previous lost range
+	canDefer         bool            // a marker in the next lost range would have the same effect
+	nextOffset       int64           // of the producer's first batch after the range, or math.MaxInt64
+	markerOffset     int64           // of the marker to write, or -1
+}
+
+// openTxn is the state of a transaction during a txnScan.
+type openTxn struct {
+	first        int64
+	epoch        int16
+	lastSequence int32
+	copied       bool // it has a batch from another replica
+	interrupted  []*InterruptedTxn
+}
+
+// errStop ends a txnScan early.
+var errStop = errors.New("stop iteration")
+
+// txnScan follows the transactions through the log as it will be after the repair.
+type txnScan struct {
+	*lossSurvey
+	open         map[int64]*openTxn // by producer id
+	passed       int                // the number of lost ranges so far
+	awaitingNext []*LostRange       // those that no batch has followed yet
+	unresolved   int                // interrupted transactions without a later marker
+	next         int64
+	timestamp    int64
+}
+
+func (s *lossSurvey) surveyTransactions() error {
+	segments, damaged := s.view.Segments, s.damaged
+	s.first = max(slices.Index(segments, damaged[0].Segment)-1, 0) // the previous segment supplies a timestamp
+	replay, err := s.replayBefore(segments[s.first].BaseOffset())
+	if err == nil {
+		err = replay.skipped
+	}
+	if err != nil {
+		return err
+	}
+	x := txnScan{lossSurvey: s, open: map[int64]*openTxn{}, timestamp: record.NoTimestamp}
+	for _, e := range replay.producers.ActiveProducers() {
+		if last, _ := e.LastBatch(); e.CurrentTxnFirstOffset >= 0 {
+			x.open[e.ProducerID] = &openTxn{first: e.CurrentTxnFirstOffset, epoch: e.ProducerEpoch,
+				lastSequence: last.LastSequence}
+		}
+	}
+	for i := s.first; i < len(segments) && err == nil; i++ {
+		switch {
+		case len(damaged) > 0 && damaged[0].Segment == segments[i]:
+			err, damaged = x.scan(i, damaged[0].parts), damaged[1:]
+		case len(damaged) > 0 && damaged[0].Segment != segments[i+1] && len(x.open)+len(x.awaitingNext) == 0 &&
+			s.noOpenTxnAt(segments[i+1].BaseOffset()): // nothing in this segment matters
+		default:
+			err = x.scan(i, nil)
+		}
+	}
+	if err != nil && !errors.Is(err, errStop) {
+		return err
+	}
+	if !slices.ContainsFunc(segments[slices.Index(segments, s.damaged[len(s.damaged)-1].Segment)+1:],
+		(*segment.Segment).Corrupt) { // otherwise a marker may still be restored there
+		x.noteEnded()
+	}
+	for _, lost := range s.report.Lost {
+		i := s.view.Floor(lost.First)
+		aborted, err := segments[i].StoredAborted()
+		if err != nil {
+			return err
+		}
+		if err := lost.placeMarkers(aborted, s.consent.Outcomes); err != nil {
+			return err
+		}
+		s.adoptEpochs(lost, s.view.NextOffset(i))
+	}
+	return nil
+}
+
+func (s *lossSurvey) noOpenTxnAt(offset int64) bool {
+	stored, found := s.readSnapshot(offset)
+	return found && !slices.ContainsFunc(stored, func(e producerstate.Entry) bool { return e.CurrentTxnFirstOffset >= 0 })
+}
+
+// scan visits the intact batches of segment i, and its damaged parts in between.
+func (x *txnScan) scan(i int, parts []damagedPart) error {
+	s := x.view.Segments[i]
+	end, err := x.view.EndOf(i)
+	if err != nil {
+		return err
+	}
+	visitParts := func(upTo int64) (err error) {
+		for ; err == nil && len(parts) > 0 && parts[0].From <= upTo; parts = parts[1:] {
+			err = x.part(parts[0])
+		}
+		return err
+	}
+	known := len(s.Corruption())
+	err = s.VerifiedBatches(s.BaseOffset(), end, func(h record.Header, entry func() ([]byte, error)) error {
+		if err := visitParts(h.BaseOffset); err != nil || h.BaseOffset < x.next {
+			return err
+		}
+		return x.batch(h, entry, false)
+	})
+	if len(s.Corruption()) > known {
+		return logview.ErrChanged
+	}
+	if err != nil {
+		return err
+	}
+	return visitParts(math.MaxInt64)
+}
+
+func (x *txnScan) part(p damagedPart) error {
+	if p.lost == nil {
+		_, err := x.fetch(p.patch, func(batch []byte) error {
+			h, _ := record.ParseHeader(batch) // fetch has verified it
+			return x.batch(h, func() ([]byte, error) { return batch, nil }, true)
+		})
+		if err == nil && x.next < p.To {
+			err = x.checkGap(true)
+		}
+		return err
+	}
+	for producer, open := range x.open {
+		t := &InterruptedTxn{ProducerID: producer, FirstOffset: open.first, lost: p.lost, epoch: open.epoch,
+			lastSequence: open.lastSequence, nextOffset: math.MaxInt64, markerOffset: -1}
+		if n := len(open.interrupted); n > 0 {
+			t.earlier = open.interrupted[n-1]
+			t.earlier.canDefer = !t.hasFreshRecords()
+		}
+		open.interrupted, p.lost.Transactions = append(open.interrupted, t), append(p.lost.Transactions, t)
+		x.unresolved++
+	}
+	p.lost.PreviousTimestamp, x.awaitingNext = x.timestamp, append(x.awaitingNext, p.lost)
+	x.next, x.passed = p.To, x.passed+1
+	return nil
+}
+
+// checkGap refuses to combine records from one replica with a gap in which another may have removed their marker.
+func (x *txnScan) checkGap(copied bool) error {
+	for _, open := range x.open {
+		if x.compacted && open.copied != copied {
+			return refuseLoss("another replica has a part of the damaged offsets, but compaction may have separated the "+
+				"transaction from offset %d from its marker; make that replica the leader, or stop it and pass "+
+				"--ignore-unavailable to give up that part too", open.first)
+		}
+	}
+	return nil
+}
+
+func (x *txnScan) batch(h record.Header, entry func() ([]byte, error), copied bool) error {
+	for _, lost := range x.awaitingNext {
+		lost.NextTimestamp = h.MaxTimestamp
+	}
+	if x.passed == len(x.report.Lost) && x.unresolved == 0 && !(x.compacted && len(x.report.Repairable) > 0) {
+		return errStop
+	}
+	if h.BaseOffset > x.next || h.IsControl() && h.Count == 0 {
+		if err := x.checkGap(copied); err != nil {
+			return err
+		}
+	}
+	x.awaitingNext, x.next, x.timestamp = nil, h.NextOffset(), h.MaxTimestamp
+	if !h.IsTransactional() || h.Count == 0 {
+		return x.ctx.Err()
+	}
+	open := x.open[h.ProducerID]
+	if open == nil {
+		open = &openTxn{first: h.BaseOffset}
+		x.open[h.ProducerID] = open
+	}
+	for _, t := range open.interrupted {
+		if t.nextOffset == math.MaxInt64 {
+			t.followedBy(h, t.lost == x.report.Lost[x.passed-1])
+		}
+	}
+	if !h.IsControl() {
+		open.epoch, open.copied = h.ProducerEpoch, open.copied || copied
+		open.lastSequence = record.AddSequence(h.BaseSequence, h.LastOffsetDelta())
+		return x.ctx.Err()
+	}
+	aborts, err := segment.IsAbort(h, entry)
+	for _, t := range open.interrupted {
+		if t.NextMarker = Commit; aborts {
+			t.NextMarker = Abort
+		}
+	}
+	x.unresolved -= len(open.interrupted)
+	delete(x.open, h.ProducerID)
+	return err
+}
+
+// followedBy draws conclusions from the producer's next batch, unless another lost range comes before that.
+func (t *InterruptedTxn) followedBy(h record.Header, directly bool) {
+	t.nextOffset = h.BaseOffset
+	switch n := t.lost.count(); {
+	case !directly || h.IsControl():
+	case h.ProducerEpoch > t.epoch:
+		t.Ended = true
+	case t.hasFreshRecords() && n < math.MaxInt32 && h.BaseSequence == record.AddSequence(t.lastSequence, int32(n)+1):
+		t.lost.onlyData = true // every offset took a sequence number
+	}
+}
+
+// hasFreshRecords reports whether the producer's last batch comes after all earlier lost ranges.
+func (t *InterruptedTxn) hasFreshRecords() bool {
+	return t.earlier == nil || t.earlier.nextOffset < t.lost.First
+}
+
+// noteEnded finds the transactions whose end the broker has seen, although no batch of their producer follows.
+func (x *txnScan) noteEnded() {
+	for producer, open := range x.open {
+		if n := len(open.interrupted); n > 0 && open.interrupted[n-1].nextOffset == math.MaxInt64 && !x.running[producer] {
+			open.interrupted[n-1].Ended = true
+		}
+	}
+}
+
+// risk ranks the harm of leaving a transaction without a marker.
+func (t *InterruptedTxn) risk() int {
+	switch {
+	case t.Ended:
+		return 3
+	case t.NextMarker == "":
+		return 2
+	case t.NextMarker == Commit:
+		return 1
+	}
+	return 0
+}
+
+// dropEnded accounts for the markers that earlier ranges will get.
+func (r *LostRange) dropEnded() {
+	r.Transactions = slices.DeleteFunc(r.Transactions, func(t *InterruptedTxn) bool {
+		switch e := t.earlier; {
+		case e == nil:
+		case e.Outcome == Continue:
+			t.FirstOffset = e.FirstOffset
+		default:
+			t.FirstOffset = e.nextOffset
+		}
+		return t.FirstOffset > r.First
+	})
+}
+
+// placeMarkers sets the outcome of each transaction, and finds an offset for its marker. aborted is the stored
+// transaction index. The ranges must be handled in order.
+func (r *LostRange) placeMarkers(aborted []index.AbortedTxn, chosen map[int64]Outcome) error {
+	r.dropEnded()
+	taken, certain := map[int64]bool{}, int64(0)
+	for _, t := range r.Transactions {
+		for _, a := range aborted {
+			if !t.Known && a.ProducerID == t.ProducerID && a.FirstOffset <= t.FirstOffset && r.First <= a.LastOffset &&
+				a.LastOffset <= r.Last && !taken[a.LastOffset] {
+				t.Outcome, t.Known, t.Ended, t.markerOffset, taken[a.LastOffset] = Abort, true, true, a.LastOffset, true
+			}
+		}
+		if t.Known || t.Ended && t.hasFreshRecords() {
+			certain++
+		}
+	}
+	// There may be more transactions than offsets, so the operator's choices come first, and then the highest risks.
+	rank := func(t *InterruptedTxn) int {
+		switch {
+		case t.canDefer:
+			return 0
+		case chosen[t.FirstOffset] != "":
+			return math.MaxInt
+		}
+		return t.risk()
+	}
+	slices.SortFunc(r.Transactions, func(a, b *InterruptedTxn) int {
+		return cmp.Or(cmp.Compare(rank(b), rank(a)), cmp.Compare(a.FirstOffset, b.FirstOffset))
+	})
+	free := r.First
+	for _, t := range r.Transactions {
+		for taken[free] {
+			free++
+		}
+		switch choice := chosen[t.FirstOffset]; {
+		case t.Known:
+		case !t.Ended && (r.onlyData || certain == r.count() || t.canDefer && free > r.Last):
+			t.Outcome, t.Known = Continue, true
+		case choice == Continue && t.Ended:
+			return refuseLoss("the transaction from offset %d has ended in the lost offsets, so it cannot continue; "+
+				"choose abort or commit", t.FirstOffset)
+		case choice == Continue || choice == "" && (t.risk() == 0 || free > r.Last):
+			t.Outcome = Continue
+		case choice != "" && choice != Abort && choice != Commit:
+			return refuseLoss("the outcome %q is not valid: use abort, commit or continue", choice)
+		case free > r.Last:
+			return refuseLoss("offsets %v cannot have held that many markers; let more transactions continue", r.OffsetSpan)
+		default:
+			t.Outcome, t.markerOffset, taken[free] = cmp.Or(choice, Abort), free, true
+		}
+	}
+	return nil
+}
+
+// adoptEpochs gives the new markers the epochs of the lost ones, if the snapshot at the end of the segment has them.
+func (s *lossSurvey) adoptEpochs(lost *LostRange, end int64) {
+	stored, _ := s.readSnapshot(end)
+	for _, e := range stored {
+		for _, t := range lost.Transactions {
+			if t.ProducerID != e.ProducerID {
+				continue
+			}
+			if t.coordinatorEpoch = e.CoordinatorEpoch; t.nextOffset >= end {
+				t.epoch = max(t.epoch, e.ProducerEpoch)
+			}
+		}
+	}
+}

@@ -1,0 +1,224 @@
+package selfheal
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"slices"
+	"strings"
+
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/format/batchlog"
+	"tidemark/internal/storage/segment"
+	"tidemark/record"
+)
+
+// patch replaces the bytes [Pos, End) of a segment with the batches that the sources have at the offsets [From, To).
+type patch struct {
+	segment.Corruption
+	sources []Source
+	content patchContent
+}
+
+// patchContent summarizes the batches that were fetched for a patch.
+type patchContent struct {
+	bytes    int64
+	checksum uint32
+	gaps     bool // some offsets have no record
+	data     bool // some batch is neither a marker nor a placeholder
+	overlaps bool // a batch reaches beyond the range
+}
+
+var errOtherBatches = errors.New("no replica has all records of the corrupt range")
+
+// plan decides which bytes to replace, and checks that the sources can supply the batches.
+func (r *repair) plan() error {
+	s := r.view.Segments[r.first]
+	var patches []patch
+	for _, c := range s.Corruption() {
+		if n := len(patches); c.IsHole() && n > 0 && c.To <= patches[n-1].To {
+			continue // the previous patch was extended over this hole
+		}
+		var err error
+		if c.To = min(c.To, r.view.NextOffset(r.first)); !r.compacted && !c.IsHole() {
+			if c, err = s.WithDoubtfulSuccessor(c); err != nil {
+				return err
+			}
+		}
+		// Deleted records cannot be fetched. The batches before them must go too, because their markers may be lost.
+		if c.From < r.view.Start {
+			c.Pos, c.From, patches = 0, s.BaseOffset(), nil
+		}
+		p, err := r.planPatch(c)
+		if errors.Is(err, errOtherBatches) && r.compacted {
+			return r.planCopy()
+		}
+		if err != nil {
+			return err
+		}
+		patches = append(patches, p)
+	}
+	r.patches = [][]patch{patches}
+	return nil
+}
+
+// planPatch looks for batches that fill a corrupt range exactly. Unless the log is compacted, it is also enough that
+// they have a record for every offset. Markers and placeholders alone cannot bring back a deleted key.
+func (r *repair) planPatch(c segment.Corruption) (p patch, err error) {
+	for i := range r.sources {
+		p = patch{Corruption: c, sources: slices.Concat(r.sources[i:], r.sources[:i])}
+		if p.content, err = r.fetch(p, nil); err != nil {
+			return p, err
+		}
+		exact, complete := p.content.bytes == c.End-c.Pos, !p.content.gaps && !(r.compacted && p.content.data)
+		if r.coversHole(c) {
+			if complete, err = r.fillsHole(p); err != nil {
+				return p, err
+			}
+			exact = exact && !c.IsHole()
+		}
+		if c.To <= r.view.Start || !p.content.overlaps && (exact || complete) {
+			return p, nil
+		}
+	}
+	return p, errOtherBatches
+}
+
+// planCopy handles a log that the sources have compacted to another point, so that their batches cannot be mixed with
+// the local ones. A source that is ahead may have removed a tombstone or marker that earlier local records need. A
+// source that is behind may have records whose tombstone or marker this log has removed. All segments up to the last
+// one that may lack records are therefore copied from a single source.
+func (r *repair) planCopy() error {
+	last := len(r.view.Segments) - 1
+	for ; last > r.first; last-- {
+		lacks, err := r.lacksRecords(last)
+		if err != nil {
+			return err
+		}
+		if lacks {
+			break
+		}
+	}
+	if last == len(r.view.Segments)-1 { // a follower may have fetched compacted batches
+		return errors.Join(r.Log.Roll(), logview.ErrChanged)
+	}
+	r.first, r.copying = 0, true
+	err := errors.New("none of them is in sync with this one")
+	for _, source := range r.sources {
+		if source.AgreesBelow >= r.view.NextOffset(last) {
+			if err = r.planCopyFrom(source, last); err == nil {
+				return nil
+			}
+		}
+	}
+	return fmt.Errorf("the other replicas were compacted to different points and cannot be copied: %w", err)
+}
+
+func (r *repair) planCopyFrom(source Source, last int) (err error) {
+	r.patches = nil
+	for i, s := range r.view.Segments[:last+1] {
+		p := patch{sources: []Source{source}}
+		p.From, p.To = s.BaseOffset(), r.view.NextOffset(i)
+		if p.content, err = r.fetch(p, nil); err != nil {
+			return err
+		}
+		if p.content.overlaps {
+			return errOtherBatches
+		}
+		r.patches = append(r.patches, []patch{p})
+	}
+	return nil
+}
+
+// lacksRecords reports whether compaction or corruption may have removed anything from segment i. With a delete
+// horizon, a marker has lost its entry in the transaction index.
+func (r *repair) lacksRecords(i int) (lacks bool, err error) {
+	s := r.view.Segments[i]
+	end, err := r.view.EndOf(i)
+	if err != nil {
+		return false, err
+	}
+	next := s.BaseOffset()
+	err = s.Batches(next, end, func(h record.Header, _ func() ([]byte, error)) error {
+		lacks, next = lacks || LeavesGap(h, next) || h.HasDeleteHorizon(), h.NextOffset()
+		return r.ctx.Err()
+	})
+	return lacks || next != r.view.NextOffset(i) || s.Corrupt(), err
+}
+
+// LeavesGap reports whether an offset from next to the end of a batch may have no record.
+func LeavesGap(h record.Header, next int64) bool {
+	return h.BaseOffset > next || int64(h.Count) != h.NextOffset()-h.BaseOffset && !IsPlaceholder(h)
+}
+
+// fetch passes the batches of a patch to add, which may be nil. When a source fails, the next one continues at the same
+// offset, so each batch needs to be intact on only one of them.
+func (r *repair) fetch(p patch, add func(batch []byte) error) (c patchContent, err error) {
+	floor, next := p.From, max(p.From, r.view.Start)
+	for next < p.To {
+		batches, err := r.fetchFromAny(p.sources, next)
+		if err != nil {
+			return c, err
+		}
+		for _, b := range batches {
+			if b.BaseOffset >= p.To {
+				c.gaps = c.gaps || next < p.To
+				return c, nil
+			}
+			b = clipPlaceholder(b, floor, p.To)
+			c.data = c.data || !b.IsControl() && !IsPlaceholder(b.Header) || b.HasDeleteHorizon()
+			if c.overlaps = b.BaseOffset < floor || b.LastOffset >= p.To; c.overlaps {
+				return c, nil
+			}
+			c.bytes += int64(len(b.Bytes))
+			c.checksum, c.gaps = crc32.Update(c.checksum, crc32.IEEETable, b.Bytes), c.gaps || LeavesGap(b.Header, next)
+			floor, next = b.NextOffset(), b.NextOffset()
+			if add != nil {
+				if err := r.Log.ConfirmFetchedEpoch(r.view, b.Header); err != nil {
+					return c, err
+				}
+				if err := add(b.Bytes); err != nil {
+					return c, err
+				}
+			}
+		}
+	}
+	return c, nil
+}
+
+func (r *repair) fetchFromAny(sources []Source, offset int64) ([]batchlog.Batch, error) {
+	var reasons []string
+	for _, source := range sources {
+		batches, err := r.fetchFrom(source, offset)
+		if len(batches) == 0 {
+			reasons = append(reasons, fmt.Sprintf("broker %d: %v", source.Broker, err))
+			continue
+		}
+		if !slices.Contains(r.brokers, source.Broker) {
+			r.brokers = append(r.brokers, source.Broker)
+		}
+		return batches, nil
+	}
+	return nil, fmt.Errorf("no replica returned an intact copy of offset %d (%s)", offset, strings.Join(reasons, "; "))
+}
+
+// fetchFrom returns the usable batches at the start of one response, and the reason why there are no more. Kafka does
+// not verify what it sends.
+func (r *repair) fetchFrom(source Source, offset int64) (batches []batchlog.Batch, stop error) {
+	data, err := source.Fetch(r.ctx, offset)
+	if err != nil {
+		return nil, err
+	}
+	for b, err := range batchlog.Split(data) {
+		switch {
+		case err != nil:
+			return batches, err
+		case b.LastOffset < offset:
+			return batches, errors.New("its offsets are out of order")
+		case b.LastOffset >= source.AgreesBelow && !r.Log.HasEpochAt(b.LastOffset, b.LeaderEpoch):
+			return batches, errors.New("its log diverges from this one")
+		}
+		batches, offset = append(batches, b), b.NextOffset()
+	}
+	return batches, errors.New("it has no committed records there")
+}

@@ -1,0 +1,246 @@
+// Package verification stores the seals (verification records) of a log's segments, which spare later runs a full
+// check. It also stores their metadata, with which requests skip segments without opening them.
+package verification
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+
+	"tidemark/internal/base/locks"
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/segment"
+	"tidemark/vfs"
+)
+
+// Options configures a [Store]. Its functions must not block.
+type Options struct {
+	// Env provides the partition directory, the clock and the logger.
+	Env *segment.Env
+	FS  vfs.FS
+	// Segments returns the current segments of the log. The last one is active.
+	Segments func() []*segment.Segment
+	// Added counts the segments that got a seal.
+	Added *atomic.Int64
+}
+
+// Store manages the [File] of one log. The file is read once, when the first segment needs its seal. New entries are
+// appended, and the file is rewritten when most of its entries are obsolete.
+type Store struct {
+	o Options
+
+	// mu is held while the file is written, but never during a read. It is taken after the locks of the log.
+	mu       locks.Mutex
+	content  *content           // nil until it is loaded; lacks the seals that this process has written
+	excluded []*segment.Segment // see [Store.Exclude]
+	closed   bool
+}
+
+// maxStrayEntries is the number of obsolete entries that never cause a rewrite.
+const maxStrayEntries = 64
+
+// entriesPerSegment counts the seal, its date and the metadata.
+const entriesPerSegment = 3
+
+// NewStore does no I/O.
+func NewStore(o Options) *Store { return &Store{o: o} }
+
+// Close waits for a write in progress and prevents further ones, so that the directory may be renamed.
+func (s *Store) Close() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.closed = true
+}
+
+// Reset tells the store that the file does not exist.
+func (s *Store) Reset() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.content = decode(nil)
+}
+
+// Seal returns the seal that an earlier run has stored for a segment.
+func (s *Store) Seal(base int64) (segment.Seal, bool) {
+	if err := s.load(); err != nil {
+		s.o.Env.Logger.Warn("cannot read the verification records", "error", err)
+		return segment.Seal{}, false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	data, ok := s.content.seals[base]
+	if !ok {
+		return segment.Seal{}, false
+	}
+	seal, err := segment.DecodeSeal(data)
+	seal.VerifiedMs = s.content.dates[base]
+	return seal, err == nil
+}
+
+// Metadata returns the stored metadata of a segment.
+func (s *Store) Metadata(base int64) (m segment.Metadata, ok bool) {
+	if s.load() != nil {
+		return m, false // the segment asks for its seal next, which logs the error
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	m, ok = s.content.metadata[base]
+	return m, ok
+}
+
+// VerifiedAt returns when a sealed segment was last read in full, in ms, or 0 if that is unknown.
+func (s *Store) VerifiedAt(base int64) int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.content == nil {
+		return 0
+	}
+	return s.content.dates[base]
+}
+
+// TxnSeal returns what the last run has passed to [Store.PutTxnSeal], or the zero value.
+func (s *Store) TxnSeal() segment.TxnSeal {
+	if s.load() != nil {
+		return segment.TxnSeal{} // without the seal, the index is checked
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.content.txns
+}
+
+// PutTxnSeal stores the seal of the active segment's transaction index at a clean shutdown.
+func (s *Store) PutTxnSeal(seal segment.TxnSeal) error {
+	return s.update(func() error { return s.appendLocked(seal.BaseOffset, 0, encodeTxnSeal(seal)) })
+}
+
+// Invalidate revokes the seal and the metadata of a segment.
+func (s *Store) Invalidate(base int64) error {
+	return s.update(func() error { return s.appendLocked(base, s.nowMs(), encodeInvalidation(base)) })
+}
+
+// InvalidateFrom revokes the seals of the segments from base on, which a truncation has removed or reopened.
+func (s *Store) InvalidateFrom(base int64) error {
+	s.mu.Lock() // waits for a seal that was accepted before the truncation
+	closed := s.closed
+	s.mu.Unlock()
+	if closed {
+		return logview.ErrClosed
+	}
+	stored, err := readFile(s.o.FS, s.path())
+	if err != nil {
+		return err
+	}
+	bases := slices.AppendSeq(slices.Collect(maps.Keys(stored.decodeSeals())), maps.Keys(stored.metadata))
+	slices.Sort(bases)
+	for _, one := range slices.Compact(bases) {
+		if one >= base && err == nil {
+			err = s.Invalidate(one)
+		}
+	}
+	return err
+}
+
+func (s *Store) path() string { return filepath.Join(s.o.Env.Dir(), File) }
+
+func (s *Store) nowMs() int64 { return s.o.Env.Clock().UnixMilli() }
+
+// load reads the file at the first use. Nothing is written before that, so the first result is the current content.
+func (s *Store) load() error {
+	s.mu.Lock()
+	loaded := s.content != nil
+	s.mu.Unlock()
+	if loaded {
+		return nil
+	}
+	stored, err := readFile(s.o.FS, s.path())
+	if err != nil {
+		return err
+	}
+	stored.keepOnly(s.o.Segments())
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.content = cmp.Or(s.content, stored)
+	return nil
+}
+
+// update does the reads that must precede a write, and then calls write with mu held.
+func (s *Store) update(write func() error) error {
+	err := s.load()
+	if err == nil {
+		err = s.shrink()
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		return logview.ErrClosed
+	}
+	if err != nil {
+		return err
+	}
+	return write()
+}
+
+// appendLocked writes entries that replace those of one segment.
+func (s *Store) appendLocked(base, dateMs int64, entries ...[]byte) error {
+	c := s.content
+	delete(c.seals, base)
+	delete(c.metadata, base)
+	c.dates[base] = dateMs // if the write fails, the old date applies again after a restart
+	return s.writeLocked(entries...)
+}
+
+// writeLocked may leave a partial entry if it fails, which the next write overwrites.
+func (s *Store) writeLocked(entries ...[]byte) error {
+	c := s.content
+	var data []byte
+	if c.end == 0 {
+		data = []byte(magic)
+	}
+	for _, body := range entries {
+		data = appendFrame(data, body)
+	}
+	f, err := s.o.FS.OpenFile(s.path(), os.O_RDWR|os.O_CREATE, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteAt(data, c.end)
+	if err = errors.Join(err, f.Close()); err != nil {
+		return err
+	}
+	c.end += int64(len(data))
+	c.entries += len(entries)
+	return nil
+}
+
+// shrink rewrites a file that has many obsolete entries. If the file changes while it is read, the next write tries
+// again.
+func (s *Store) shrink() error {
+	s.mu.Lock()
+	before, entries := s.content, s.content.entries
+	s.mu.Unlock()
+	if entries <= 2*entriesPerSegment*len(s.o.Segments())+maxStrayEntries {
+		return nil
+	}
+	stored, err := readFile(s.o.FS, s.path())
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed || s.content != before || before.entries != entries {
+		return nil
+	}
+	segments := s.o.Segments()
+	data, entries := stored.encode(segments)
+	if err := vfs.WriteFileAtomic(s.o.FS, s.path(), data); err != nil {
+		return err
+	}
+	next := *before
+	next.keepOnly(segments)
+	next.end, next.entries = int64(len(data)), entries
+	s.content = &next
+	return nil
+}

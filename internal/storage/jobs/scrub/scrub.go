@@ -1,0 +1,179 @@
+// Package scrub verifies the segments of a log in the background: their checksums, their indexes and the producer
+// snapshots between them. It commits its results to the log's seal store.
+//
+// The scrub opens only the segments that are due, and releases the pages that it has brought into the page cache.
+package scrub
+
+import (
+	"errors"
+	"hash/crc32"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/verification"
+	"tidemark/internal/storage/segment"
+	"tidemark/vfs"
+)
+
+// Log is the part of commitlog.Log that the scrub uses.
+type Log interface {
+	logview.Source
+	Seals() *verification.Store
+	ExpectsProducerSnapshot(offset int64) bool
+	ProducerSnapshot(view *logview.Snapshot, i int) ([]byte, error)
+}
+
+// Options configures one step. The zero value verifies each segment only once.
+type Options struct {
+	// RereadAfter is the age from which a sealed segment is verified again; 0 means never. It requires Clock.
+	RereadAfter time.Duration
+	Clock       func() time.Time
+	// Reread, if set, counts the sealed segments that were verified again.
+	Reread *atomic.Int64
+}
+
+// Scrubber holds the progress of one log's scrub. The zero value is ready for use, by one goroutine at a time. It
+// references no segment between steps, so it needs no closing.
+type Scrubber struct {
+	check      *segment.Recheck   // in progress; may be nil
+	cold       segment.ColdPages  // of the segment in progress
+	unreadable []*segment.Segment // skipped after an I/O error
+	postponed  []*segment.Segment // skipped until the next pass, because space or descriptors were short
+}
+
+// openCostBytes is what opening a segment counts toward the budget of a step.
+const openCostBytes = 32 << 10
+
+// Step checks and seals the inactive segments, oldest first. It reads those that are not verified, lack a summary or
+// have a seal that is too old.
+//
+// It stops after about budget bytes and returns the bytes read, including a fixed cost for each segment. done means
+// that nothing is left. The error is logview.ErrClosed or an I/O error, after which the segment is skipped.
+func (c *Scrubber) Step(log Log, budget int64, o Options) (read int64, done bool, err error) {
+	view, err := log.Snapshot(logview.None)
+	if err != nil {
+		*c = Scrubber{}
+		return 0, true, err
+	}
+	c.unreadable = slices.DeleteFunc(c.unreadable, func(s *segment.Segment) bool { return view.Index(s) < 0 })
+	for _, s := range view.Inactive() {
+		if s.HasHoles() || s.Scrubbed() && !o.rereadDue(log, s) ||
+			slices.Contains(c.unreadable, s) || slices.Contains(c.postponed, s) {
+			continue
+		}
+		whole := false
+		err := log.WithSegment(s, func(held *logview.Snapshot, i int) error {
+			if s == held.Active() {
+				return logview.ErrChanged
+			}
+			if c.cold.Segment() != s {
+				c.cold = s.ColdPages()
+			}
+			n, finished, err := c.verify(log, s, max(budget-read, 1), o)
+			if finished || err != nil {
+				c.cold.Release()
+			} else {
+				c.cold.ReleaseBefore(c.check.Pos())
+			}
+			read += n + openCostBytes
+			if whole = finished && err == nil; whole {
+				checkProducerSnapshot(log, held, i+1)
+			}
+			return err
+		})
+		if err != nil {
+			return read, errors.Is(err, logview.ErrClosed), c.abandon(s, err)
+		}
+		if !whole || read >= budget {
+			return read, false, nil
+		}
+	}
+	*c = Scrubber{unreadable: c.unreadable}
+	return read, true, nil
+}
+
+// abandon ends the check of a segment, and returns the error to report.
+func (c *Scrubber) abandon(s *segment.Segment, err error) error {
+	c.check = nil
+	switch {
+	case errors.Is(err, logview.ErrChanged):
+		return nil
+	case segment.IsUnstored(err) || vfs.IsFull(err) || vfs.NoDescriptor(err):
+		c.postponed = append(c.postponed, s)
+	default:
+		c.unreadable = append(c.unreadable, s)
+	}
+	return err
+}
+
+// verify reads up to budget bytes of a segment. whole means that the segment is finished.
+func (c *Scrubber) verify(log Log, s *segment.Segment, budget int64, o Options) (read int64, whole bool, err error) {
+	needed, err := s.NeedsCheck()
+	if err != nil {
+		return 0, false, err
+	}
+	if !needed {
+		log.Seals().Add(s)
+		if !s.Sealed() || !o.rereadDue(log, s) { // the segment may have accepted a stored seal that is too old
+			return 0, true, nil
+		}
+	}
+	if !c.check.AppliesTo(s) {
+		c.check = s.Recheck()
+	}
+	sealed := s.Sealed() // a rebuild in the last step would reset it
+	if read, whole, err = c.check.Step(budget); err != nil || !whole {
+		return read, false, err
+	}
+	c.check = nil
+	if !sealed {
+		log.Seals().Add(s)
+	} else if log.Seals().Renew(s); o.Reread != nil {
+		o.Reread.Add(1)
+	}
+	return read, true, nil
+}
+
+// rereadDue reports whether a sealed segment should be read again. A hash of its name shortens the interval by up to a
+// quarter, so that segments sealed together, as at the first startup, drift apart. A verification time in the future
+// means that the clock was wrong, so that segment is due too.
+func (o Options) rereadDue(log Log, s *segment.Segment) bool {
+	after := o.RereadAfter.Milliseconds()
+	if after <= 0 {
+		return false
+	}
+	name := layout.FileName(s.BaseOffset(), log.Name())
+	earlier := float64(after/4) * float64(crc32.ChecksumIEEE([]byte(name))) / (1 << 32)
+	verified := log.Seals().VerifiedAt(s.BaseOffset())
+	age := o.Clock().UnixMilli() - verified
+	return age < 0 || age >= after-int64(earlier)
+}
+
+// checkProducerSnapshot has the producer snapshot at the start of segment i replaced if it is corrupt or missing.
+func checkProducerSnapshot(log Log, view *logview.Snapshot, i int) {
+	base := view.Segments[i].BaseOffset()
+	if !log.ExpectsProducerSnapshot(base) {
+		return
+	}
+	if _, err := log.ProducerSnapshot(view, i); err != nil && !logview.Interrupted(err) {
+		log.Logger().Warn("cannot rebuild a producer snapshot", "offset", base, "error", err)
+	}
+}
+
+// CountVerified returns the number of verified segments and of all segments of an open log. A segment with a stored
+// seal counts only once a request or the scrub has loaded its metadata.
+func CountVerified(log logview.Source) (verified, total int) {
+	view, err := log.Snapshot(logview.None)
+	if err != nil {
+		return 0, 0
+	}
+	for _, s := range view.Segments {
+		if s.CachedInfo().Verified {
+			verified++
+		}
+	}
+	return verified, len(view.Segments)
+}
