@@ -152,7 +152,7 @@ part-models:
 	TIDEMARK_SCALE=200 $(GOTEST) -tags long -run 'TestSimulation$$|TestPlantedBugs|TestModel' \
 	  ./internal/cluster/metadata/voter ./internal/coordinators/share
 	$(GOTEST) -tags long $(call containing,'trial\.(Fresh)?Seed|rapid\.Check',./internal ./record ./vfs ./test/process) \
-	  ./cmd/internal/backuprun ./test/why
+	  ./cmd/internal/commands/backuprun ./test/why
 
 part-histories: export TIDEMARK_SCALE ?= 10
 part-histories:

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/cmd/internal/logformat"
+	"tidemark/cmd/internal/output/logformat"
 )
 
 func TestJournalPriorities(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/cmd/internal/logformat"
+	"tidemark/cmd/internal/output/logformat"
 )
 
 // exitStatus returns the status of the process. It prints err, unless the command has chosen a status itself.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"tidemark/cmd/internal/logformat"
+	"tidemark/cmd/internal/output/logformat"
 )
 
 // jsonLines returns the objects of a log, and fails on any other line.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/cmd/internal/logcmd"
+	"tidemark/cmd/internal/commands/logcmd"
 	"tidemark/test/golden"
 )
 

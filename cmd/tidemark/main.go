@@ -14,10 +14,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/cmd/internal/clustercmd"
-	"tidemark/cmd/internal/connectcheck"
-	"tidemark/cmd/internal/container"
-	"tidemark/cmd/internal/copytopic"
+	"tidemark/cmd/internal/commands/clustercmd"
+	"tidemark/cmd/internal/commands/connectcheck"
+	"tidemark/cmd/internal/commands/container"
+	"tidemark/cmd/internal/commands/copytopic"
+	"tidemark/cmd/internal/commands/logcmd"
+	"tidemark/cmd/internal/commands/standby"
 	"tidemark/cmd/internal/kafkatools/acls"
 	"tidemark/cmd/internal/kafkatools/admin"
 	"tidemark/cmd/internal/kafkatools/configs"
@@ -31,8 +33,6 @@ import (
 	"tidemark/cmd/internal/kafkatools/storage"
 	"tidemark/cmd/internal/kafkatools/topics"
 	"tidemark/cmd/internal/kafkatools/transactions"
-	"tidemark/cmd/internal/logcmd"
-	"tidemark/cmd/internal/standby"
 )
 
 // tools lists the Kafka command-line tools that the binary implements.

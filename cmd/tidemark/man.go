@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/cmd/internal/logcmd"
+	"tidemark/cmd/internal/commands/logcmd"
 )
 
 const manHelp = `Writes a manual page for each command to DIR:

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/cmd/internal/container"
+	"tidemark/cmd/internal/commands/container"
 	"tidemark/internal/broker"
 )
 

@@ -16,8 +16,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/cmd/internal/logcmd"
-	"tidemark/cmd/internal/logformat"
+	"tidemark/cmd/internal/commands/logcmd"
+	"tidemark/cmd/internal/output/logformat"
 	"tidemark/internal/base/memlimit"
 	"tidemark/internal/broker"
 	"tidemark/internal/config"

@@ -9,8 +9,8 @@ import (
 	"slices"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/cmd/internal/connectcheck"
-	"tidemark/cmd/internal/logformat"
+	"tidemark/cmd/internal/commands/connectcheck"
+	"tidemark/cmd/internal/output/logformat"
 	"tidemark/internal/broker"
 	"tidemark/internal/broker/lifecycle"
 	"tidemark/internal/broker/peercheck"

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/cmd/internal/logcmd"
+	"tidemark/cmd/internal/commands/logcmd"
 	"tidemark/internal/config"
 	"tidemark/internal/config/provider"
 	"tidemark/internal/java/textfile"

@@ -16,8 +16,8 @@ import (
 	"syscall"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/cmd/internal/container"
-	"tidemark/cmd/internal/logformat"
+	"tidemark/cmd/internal/commands/container"
+	"tidemark/cmd/internal/output/logformat"
 	"tidemark/internal/broker"
 	"tidemark/internal/config"
 	"tidemark/internal/config/provider"

@@ -13,7 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/cmd/internal/clustercmd"
+	"tidemark/cmd/internal/client/tieredcluster"
+	"tidemark/cmd/internal/commands/clustercmd"
+	"tidemark/cmd/internal/commands/logcmd"
+	"tidemark/cmd/internal/commands/standby"
 	"tidemark/cmd/internal/kafkatools/acls"
 	"tidemark/cmd/internal/kafkatools/admin"
 	"tidemark/cmd/internal/kafkatools/configs"
@@ -24,9 +27,6 @@ import (
 	"tidemark/cmd/internal/kafkatools/storage"
 	"tidemark/cmd/internal/kafkatools/topics"
 	"tidemark/cmd/internal/kafkatools/transactions"
-	"tidemark/cmd/internal/livecluster"
-	"tidemark/cmd/internal/logcmd"
-	"tidemark/cmd/internal/standby"
 	"tidemark/internal/offline/verifybucket"
 )
 
@@ -81,7 +81,7 @@ func VerifyBucket(ctx context.Context, o verifybucket.Options, bootstrap string,
 		return nil, err
 	}
 	defer cluster.Close()
-	o.Source, o.Now = livecluster.Source{Admin: cluster}, env.Now()
+	o.Source, o.Now = tieredcluster.Source{Admin: cluster}, env.Now()
 	o.Progress = func(string, int64) (func(int64), func()) { return func(int64) {}, func() {} }
 	return verifybucket.Run(ctx, o)
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"tidemark/cmd/internal/clientfile"
+	"tidemark/cmd/internal/client/clientfile"
 	"tidemark/internal/config"
 )
 

@@ -8,7 +8,7 @@ import (
 	"os"
 	"strings"
 
-	"tidemark/cmd/internal/clientfile"
+	"tidemark/cmd/internal/client/clientfile"
 )
 
 // Environment variables that supply the defaults of flags.

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
 
-	"tidemark/cmd/internal/mskiam"
+	"tidemark/cmd/internal/client/mskiam"
 	"tidemark/internal/java/jaas"
 	"tidemark/internal/java/textfile"
 	"tidemark/internal/security/login"

@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tidemark/cmd/internal/clientfile"
+	"tidemark/cmd/internal/client/clientfile"
 	"tidemark/internal/java/jaas"
 	"tidemark/internal/java/textfile"
 	"tidemark/internal/security/keystore"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"tidemark/cmd/internal/clientfile"
+	"tidemark/cmd/internal/client/clientfile"
 	"tidemark/internal/config"
 )
 

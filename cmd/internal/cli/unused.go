@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"tidemark/cmd/internal/clientfile"
-	"tidemark/cmd/internal/mskiam"
+	"tidemark/cmd/internal/client/clientfile"
+	"tidemark/cmd/internal/client/mskiam"
 	"tidemark/internal/config"
 	"tidemark/internal/config/provider"
 	"tidemark/internal/security/login"

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/cmd/internal/recordjson"
+	"tidemark/cmd/internal/output/recordjson"
 	"tidemark/internal/java/javafloat"
 	"tidemark/record"
 )

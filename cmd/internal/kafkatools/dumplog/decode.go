@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/cmd/internal/recordjson"
+	"tidemark/cmd/internal/output/recordjson"
 	"tidemark/record"
 )
 

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/cmd/internal/clusterlog"
+	"tidemark/cmd/internal/client/clusterlog"
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/storage/search/logsearch"

@@ -1,0 +1,229 @@
+// Package copytopic implements "tidemark copy-topic", which writes the records of a topic to another cluster. Kafka's
+// console tools cannot do that without losing timestamps, partitions and binary values. [Import] writes the records
+// of any other source in the same way.
+package copytopic
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/client/clusterlog"
+)
+
+const help = `Copy-topic reads the records that a topic currently has, and writes them to a topic in another
+cluster or with another name. With "tidemark serve --read-only" as the source, it restores a
+deleted topic into a running cluster.
+
+Records keep their partition, order, key, value, headers and timestamp. They get new offsets
+and are written outside any transaction. Configs and consumer group offsets are not copied.
+If compaction may have replaced records during the copy, the newer records are copied too.
+
+Create the target topic first, with at least as many partitions. Its retention applies to the
+original timestamps, and message.timestamp.type=LogAppendTime would overwrite them.
+
+Records of aborted transactions are skipped. If a transaction is open, you must
+pass --isolation: read_committed stops before the transaction, and read_uncommitted copies
+everything, including aborted records.
+
+The copy stops at the first record that it cannot read or write, and reports the progress of
+each partition. After an error, a signal or a crash, run the same command again: it resumes
+without duplicates or gaps. Until the copy is complete, its progress is stored in the target
+cluster as the offsets of a group with the prefix ` + groupPrefix + `. This requires Read
+permission on the group and the target topic. Without these permissions,
+pass --checkpoint-file. If the target does not support idempotent producers, the command
+warns that a retry may duplicate records.
+
+If Kafka returns no records for the last local offsets until --timeout, the command confirms an
+offset gap by the size of the log, which needs Describe permission on the source cluster. If
+that fails, it reports the offsets as unconfirmed, copies the other partitions and keeps its
+progress. This is an error unless the topic is compacted and its leader reports no size.
+
+Each config file can also supply its address. The file in TIDEMARK_COMMAND_CONFIG describes the
+default target. For an address on the command line, it is used only if it lists that address.
+
+With --json, it prints one object of type "copy" per partition, even if the copy stops early.
+
+Exit status: 0 if everything was copied, 1 on an error, 128 plus the signal number after a
+signal.`
+
+const (
+	committed   = "read_committed"
+	uncommitted = "read_uncommitted"
+)
+
+type options struct {
+	from, fromConfig, to, toConfig string
+	topic, as, isolation           string
+	checkpointFile                 string
+	appends, json                  bool
+	startOffsets                   map[string]int64 // by partition
+	timeout                        time.Duration
+}
+
+// copier is one run of the command.
+type copier struct {
+	options
+	writer
+	source       *topic
+	logs         []clusterSource // by partition
+	lastProgress time.Time
+}
+
+// Command returns "tidemark copy-topic".
+func Command(env *cli.Env) *cobra.Command {
+	var o options
+	cmd := &cobra.Command{Use: "copy-topic", Short: "Copy the records of a topic to another cluster", Long: help,
+		Example: "  tidemark copy-topic --from 127.0.0.1:9192 --bootstrap-server kafka1:9092 --topic orders",
+		Args:    cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context(), env) }}
+	f := cmd.Flags()
+	f.StringVar(&o.from, "from", "", "`HOST:PORT` of a broker that has the records")
+	f.StringVar(&o.fromConfig, "from-config", "", "`file` with settings for the client that reads")
+	f.StringVar(&o.to, "bootstrap-server", "", "`HOST:PORT` of a broker of the cluster to write to")
+	f.StringVar(&o.toConfig, "command-config", "", "`file` with settings for the client that writes")
+	f.StringVar(&o.topic, "topic", "", "`name` of the topic to read")
+	f.StringVar(&o.as, "as", "", "`name` of the topic to write to (default: the same)")
+	f.StringVar(&o.isolation, "isolation", "", committed+" or "+uncommitted)
+	f.BoolVar(&o.appends, "append", false, "write to a topic that already has records")
+	f.StringToInt64Var(&o.startOffsets, "start-offsets", nil,
+		"skip the records of the source before these offsets, given as `PARTITION=OFFSET,...`")
+	f.Lookup("start-offsets").DefValue = ""
+	f.StringVar(&o.checkpointFile, "checkpoint-file", "", "keep the progress in this `file`, not in the target cluster")
+	f.DurationVar(&o.timeout, "timeout", time.Minute, "fail after this `duration` without progress")
+	f.BoolVar(&o.json, "json", false, "print one JSON object per partition instead of text")
+	_ = cmd.MarkFlagRequired("topic") // fails only for an unknown flag
+	cmd.MarkFlagsOneRequired("from", "from-config")
+	_ = cmd.RegisterFlagCompletionFunc("topic",
+		func(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
+			return o.sourceConnection().CompleteTopics(cmd.Context(), env, prefix)
+		})
+	return cmd
+}
+
+// loadSettings uses the default config file only for a cluster whose address it lists, because it could belong to
+// either one.
+func (o options) loadSettings(env *cli.Env) (source, target cli.Properties, err error) {
+	if source, err = o.sourceConnection().Load(env); errors.Is(err, cli.ErrNoAddress) {
+		err = errors.New("specify the source with --from, or with bootstrap.servers in the file of --from-config")
+	}
+	if err == nil {
+		target, err = o.targetConnection().Load(env)
+	}
+	return source, target, err
+}
+
+func (o options) sourceConnection() cli.Connection {
+	c := cli.Connection{Bootstrap: o.from, File: o.fromConfig, FileFlag: "--from-config", Scope: cli.SameAddress}
+	if o.from == "" {
+		c.Scope = cli.NoDefault
+	}
+	return c
+}
+
+func (o options) targetConnection() cli.Connection {
+	return cli.Connection{Bootstrap: o.to, File: o.toConfig, Scope: cli.SameAddress}
+}
+
+func connect(env *cli.Env, kind cli.ClientKind, settings cli.Properties) (*kgo.Client, error) {
+	settings["client.id"] = settings.Get("client.id", "copy-topic")
+	cli.AdviseUnused(env, settings)
+	return cli.NewClient(env, kind, settings)
+}
+
+func (o options) run(ctx context.Context, env *cli.Env) error {
+	if o.isolation != "" && o.isolation != committed && o.isolation != uncommitted {
+		return fmt.Errorf("--isolation %q is not valid: use %s or %s", o.isolation, committed, uncommitted)
+	}
+	if o.timeout <= 0 {
+		return fmt.Errorf("--timeout %s is not valid: use a positive duration, such as 5m", o.timeout)
+	}
+	o.as = cmp.Or(o.as, o.topic)
+	from, to, err := o.loadSettings(env)
+	if err != nil {
+		return err
+	}
+	reader, err := connect(env, cli.Consumer, from)
+	if err != nil {
+		return err
+	}
+	defer reader.Close()
+	client, err := connect(env, cli.Producer, to)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	o.targetConnection().Announce(env, to["bootstrap.servers"])
+	o.from, o.to = from["bootstrap.servers"], to["bootstrap.servers"]
+	c := &copier{options: o, lastProgress: env.Now(),
+		source: &topic{client: reader, name: o.topic, timeout: o.timeout, env: env, settings: from}}
+	c.writer = writer{env: env, afterBatch: c.reportProgress,
+		target: &topic{client: client, name: o.as, timeout: o.timeout, env: env, settings: to}}
+	ctx, exitStatus := cli.Interruptible(ctx)
+	complete := c.copyTopic(ctx)
+	if status := exitStatus(1); !complete {
+		return &cli.Exit{Code: status}
+	}
+	return nil
+}
+
+// copyTopic prints its own results and errors.
+func (c *copier) copyTopic(ctx context.Context) (complete bool) {
+	var reader *clusterlog.Cluster
+	err := c.plan(ctx)
+	if err == nil {
+		reader, err = c.source.connectReader(ctx)
+	}
+	if err != nil {
+		c.env.Advise("nothing was copied: %v", orInterrupted(ctx, err))
+		return false
+	}
+	defer reader.Close()
+	for _, p := range c.partitions {
+		c.logs = append(c.logs, c.source.open(reader, p.id, p.remaining()))
+		p.log = c.logs[p.id]
+	}
+	if from, to := len(c.source.offsets), len(c.target.offsets); from < to {
+		c.env.Advise("the source has only %d of the %d partitions of topic %s, so the others get no records", from, to, c.as)
+	}
+	var failed *partition
+	for _, p := range c.partitions {
+		end := int64(math.MaxInt64)
+		if c.source.cluster == c.target.cluster && c.topic == c.as {
+			end = p.end // the later records are the copies
+		}
+		if err == nil {
+			failed, err = p, c.copyPartition(ctx, p, end)
+		}
+		c.report(p)
+	}
+	unconfirmed := slices.IndexFunc(c.partitions, func(p *partition) bool { return p.unconfirmed })
+	if c.checkpointed && (err == nil && unconfirmed < 0 || !c.mayHaveWritten() && ctx.Err() == nil) {
+		if err := c.checkpoints.clear(ctx); err != nil {
+			c.env.Advise("warning: the saved progress was not removed: %v", err)
+		}
+	}
+	if err != nil {
+		c.env.Advise("copy %s-%d: %v", c.topic, failed.id, orInterrupted(ctx, err))
+		c.advise(failed, err)
+		return false
+	}
+	return unconfirmed < 0 || c.acceptGaps(c.partitions[unconfirmed])
+}
+
+func orInterrupted(ctx context.Context, err error) error {
+	if f := cli.ConnectFailure(ctx); f != nil {
+		return f
+	}
+	if ctx.Err() != nil {
+		return errors.New("interrupted")
+	}
+	return err
+}

@@ -1,0 +1,261 @@
+package logcmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/commands/topicrestore"
+	"tidemark/internal/config"
+	"tidemark/internal/human"
+	"tidemark/internal/human/shell"
+	"tidemark/internal/kafka"
+	"tidemark/internal/offline/rescue"
+	"tidemark/record"
+)
+
+const backupRestoreHelp = `Restore uses the last restore point, unless you pass --time or --point. Without --apply, it
+only verifies the records and prints what it would do. If it is interrupted, run it again.
+
+With --bootstrap-server or --command-config, it restores one --topic into a running Tidemark or
+Kafka cluster, by default from the last point that has the topic. It creates the topic, and
+copies the committed records with their partitions and timestamps. The records get new offsets,
+so it translates the committed offsets of the topic's groups. Stop their consumers first.
+A retention limit that would delete records at once is turned off, unless you --set it.
+With --offsets-only, it only sets each --group back to its offsets in the restore point.
+
+With DIR, which must be new or empty, it creates a node of a new cluster. Tidemark or Kafka can
+start on DIR once the command has finished.
+
+For several nodes, run it on each, including dedicated controllers, with the same flags but
+the node's own --node-id. Pass --point, because a new backup changes which point is the last.
+Nodes whose contents differ get different cluster ids, and reject each other.
+
+In DIR, records keep their offsets, and transactions that were open at the point are aborted.
+Later offsets are used again, so restart all clients. Tiered topics are restored to the local
+disk. The command reports the records that retention would delete; use --set to keep them.
+
+With --json, it prints objects of type "action" and "warning", and a "summary". A restore into
+a cluster adds "source", and one into DIR adds "configChange" and "restoredNode".
+
+Exit status: 0 done; 1 a dry run, something is not restored, or retention will delete
+restored records; 2 the command failed or refused to run.`
+
+const backupRestoreExample = `  tidemark backup restore /backup /var/lib/tidemark
+  tidemark backup restore --apply --time "yesterday 14:29" /backup /var/lib/tidemark
+  tidemark backup restore --apply --point 42 --node-id 2 --brokers 1,2,3 /backup /var/lib/tidemark
+  tidemark backup restore --apply --bootstrap-server kafka1:9092 --topic orders /backup
+  tidemark backup restore --apply --bootstrap-server kafka1:9092 --offsets-only --group billing /backup`
+
+// backupRestoreFlags holds the flags of "backup restore".
+type backupRestoreFlags struct {
+	rescue.BackupOptions
+	cluster                        topicrestore.Options
+	apply                          bool
+	time                           string
+	set, excluded, brokers, voters []string
+	changed                        func(flag string) bool
+}
+
+func backupRestoreCommand(o *options) *cobra.Command {
+	var b backupRestoreFlags
+	c := &cobra.Command{
+		Use: "restore BACKUP [DIR]", Short: "Restore a node, a topic or a group's offsets (dry run without --apply)",
+		Long: backupRestoreHelp, Example: backupRestoreExample,
+		PreRunE: o.rejectEmpty("time", "topic", "exclude-topic", "brokers", "initial-controllers", "config",
+			"bootstrap-server", "command-config", "as", "group", "checkpoint-file"),
+		Args: func(c *cobra.Command, args []string) error {
+			if err := b.checkDestination(c, args); err != nil || b.intoCluster() {
+				return err
+			}
+			if len(args) != 2 || slices.Contains(args, "") {
+				return errors.New("specify a backup and a new directory: tidemark backup restore BACKUP DIR; " +
+					"for a running cluster, pass --bootstrap-server instead of DIR")
+			}
+			return checkLogDirName(args[1])
+		},
+		RunE: func(_ *cobra.Command, args []string) error {
+			if b.From.FS, b.From.Path = o.fs, args[0]; b.intoCluster() {
+				return b.restoreIntoCluster(o)
+			}
+			b.To = args[1]
+			return o.rescue(nil, b.apply, "", func(r rescue.Options) (*rescue.Summary, error) { return b.run(o, r) })
+		},
+	}
+	f := c.Flags()
+	f.BoolVar(&b.apply, "apply", false, "make the changes")
+	f.StringVar(&b.time, "time", "", "use the last restore point up to this `TIME`")
+	f.Var((*PointNumber)(&b.Point), "point", "use the restore point with this `NUMBER`")
+	f.StringSliceVar(&o.topics, "topic", nil, "only topics with these `NAMES`; * and ? match as in a shell")
+	f.StringSliceVar(&b.excluded, "exclude-topic", nil, "omit the topics with these `NAMES`")
+	f.StringArrayVar(&b.set, "set", nil, "`KEY=VALUE`, a topic config for all topics but the internal ones")
+	f.StringVar(&o.config, "config", "", "`FILE` with the new node's settings, for its id, quorum and default retention")
+	f.Int32Var(&b.NodeID, "node-id", 1, "the `ID` of this node")
+	f.StringSliceVar(&b.brokers, "brokers", nil, "all brokers, each as `ID[:RACK]` (default: only this node)")
+	f.Int32SliceVar(&b.Controllers, "controllers", nil, "the `IDS` of a static quorum (default: the brokers)")
+	f.StringSliceVar(&b.voters, "initial-controllers", nil, "the voters of a dynamic quorum, each as `ID@HOST:PORT`")
+	f.Lookup("controllers").DefValue, b.changed = "", f.Changed
+	o.completeBackupTopics(c)
+	noFiles(c, "time", "point", "exclude-topic", "set", "node-id", "brokers", "controllers", "initial-controllers")
+	b.addClusterFlags(o, c)
+	return c
+}
+
+func (b *backupRestoreFlags) run(o *options, r rescue.Options) (*rescue.Summary, error) {
+	server := r.Settings.Node().Broker()
+	if o.properties["node.id"] != "" {
+		if b.changed("node-id") && b.NodeID != server.NodeID {
+			return nil, fmt.Errorf("--node-id is %d, but %s has node.id=%d", b.NodeID, o.config, server.NodeID)
+		}
+		b.NodeID = server.NodeID
+	}
+	err := cmp.Or(b.readPoint(o, r.Zone), b.readConfigs(o), b.readBrokers(), b.readQuorum(server))
+	if err != nil {
+		return nil, err
+	}
+	_, listed := b.Brokers[b.NodeID]
+	if roles := o.properties["process.roles"]; roles != "" && listed != slices.Contains(server.ProcessRoles, "broker") {
+		return nil, fmt.Errorf("node %d has process.roles=%s: list all brokers, and no other node, with --brokers",
+			b.NodeID, roles)
+	}
+	left := 0
+	b.Select = func(point int, topics []string) ([]string, error) {
+		left = b.warnOfEarlierTopics(o, r, point)
+		return selectRestored(topics, o.topics, b.excluded)
+	}
+	summary, err := rescue.FromBackup(o.ctx, r, b.BackupOptions)
+	if err == nil {
+		summary.Left += left
+	}
+	if info, statErr := o.fs.Stat(b.To); b.apply && cmp.Or(err, statErr) == nil && info.Sys().(*syscall.Stat_t).Uid == 0 {
+		fmt.Fprintf(o.env.Stderr, "note: the files belong to root; if the broker runs as another user, run chown -R USER: "+
+			"%s\n", shell.Quote(b.To))
+	}
+	return summary, err
+}
+
+func (b *backupRestoreFlags) readPoint(o *options, zone *time.Location) error {
+	switch {
+	case b.Point != 0 && b.time != "":
+		return errors.New("pass either --point or --time")
+	case b.time == "":
+		return nil
+	}
+	ms, err := o.parseTime(b.time, zone)
+	if err != nil {
+		return fmt.Errorf("--time: %w", err)
+	}
+	if b.TimeMs = &ms; human.InFuture(ms, o.env.Now().UnixMilli()) {
+		o.warnOfInput("the time is in the future, so the last restore point is used; check the date and --zone")
+	}
+	return nil
+}
+
+func (b *backupRestoreFlags) readConfigs(o *options) (err error) {
+	if b.Configs, err = ParseSet(b.set); err != nil {
+		return err
+	}
+	for _, key := range slices.Sorted(maps.Keys(b.Configs)) {
+		cli.SuggestTopicConfig(o.env, key)
+		if rescue.IsTieringKey(key) {
+			return fmt.Errorf("--set %s: configure tiered storage after the restore, with a new bucket or key prefix", key)
+		}
+	}
+	return config.CheckTopicConfigs(b.Configs)
+}
+
+func (b *backupRestoreFlags) readBrokers() error {
+	if b.NodeID < 0 {
+		return errors.New("--node-id must not be negative")
+	}
+	if b.Brokers = map[int32]string{}; b.brokers == nil {
+		b.Brokers[b.NodeID] = ""
+	}
+	for _, text := range b.brokers {
+		digits, rack, _ := strings.Cut(strings.TrimSpace(text), ":")
+		id, err := strconv.ParseUint(digits, 10, 31)
+		_, repeated := b.Brokers[int32(id)]
+		if err != nil || repeated || (rack != "") != strings.Contains(b.brokers[0], ":") {
+			return fmt.Errorf("--brokers %s: list each node id once, as in 1,2,3, or with racks 1:a,2:b,3:c", text)
+		}
+		b.Brokers[int32(id)] = rack
+	}
+	return nil
+}
+
+func (b *backupRestoreFlags) readQuorum(server *config.Broker) error {
+	if b.Controllers == nil {
+		for _, v := range server.QuorumVoters {
+			b.Controllers = append(b.Controllers, v.ID)
+		}
+	}
+	switch {
+	case b.voters != nil && b.Controllers != nil:
+		return errors.New("--initial-controllers cannot be combined with --controllers or controller.quorum.voters")
+	case b.voters == nil && b.Controllers == nil && len(server.QuorumBootstrapServers) > 0:
+		return errors.New("--config describes a dynamic quorum: list its voters with --initial-controllers")
+	case b.voters == nil && b.Controllers == nil:
+		b.Controllers = slices.Collect(maps.Keys(b.Brokers))
+	}
+	for _, text := range b.voters {
+		digits, address, _ := strings.Cut(strings.TrimSpace(text), "@")
+		id, badID := strconv.ParseUint(digits, 10, 31)
+		host, digits, _ := net.SplitHostPort(address)
+		port, badPort := strconv.ParseUint(digits, 10, 16)
+		if badID != nil || badPort != nil || host == "" {
+			return fmt.Errorf("--initial-controllers %s: expected ID@HOST:PORT, without a directory id", text)
+		}
+		b.Controllers = append(b.Controllers, int32(id))
+		b.Voters = append(b.Voters, record.VoterInfo{Voter: record.Voter{ID: int32(id)}, Endpoints: []record.Endpoint{
+			{Name: strings.ToUpper(server.ControllerListenerNames[0]), Host: host, Port: uint16(port)}}})
+	}
+	slices.SortFunc(b.Voters, func(x, y record.VoterInfo) int { return cmp.Compare(x.ID, y.ID) })
+	distinct := slices.Compact(slices.Sorted(slices.Values(b.Controllers)))
+	switch _, isBroker := b.Brokers[b.NodeID]; {
+	case len(distinct) < len(b.Controllers) || len(distinct) > 0 && distinct[0] < 0:
+		return errors.New("the ids of the controllers must be distinct, and not negative")
+	case b.brokers == nil && !slices.Equal(distinct, []int32{b.NodeID}):
+		return errors.New("the cluster has other nodes: list all its brokers with --brokers")
+	case !isBroker && !slices.Contains(distinct, b.NodeID):
+		return fmt.Errorf("node %d is not in --brokers: correct --node-id, or list a dedicated controller in --controllers",
+			b.NodeID)
+	}
+	return nil
+}
+
+// selectRestored applies --topic and --exclude-topic. An internal topic is omitted only if it is excluded by its name.
+func selectRestored(topics, included, excluded []string) ([]string, error) {
+	selected := map[string]bool{}
+	for _, topic := range topics {
+		selected[topic] = len(included) == 0 || kafka.IsInternalTopic(topic)
+	}
+	for i, pattern := range slices.Concat(included, excluded) {
+		pattern, found := strings.TrimSpace(pattern), false
+		for _, topic := range topics {
+			if match, _ := path.Match(pattern, topic); match && (!kafka.IsInternalTopic(topic) || pattern == topic) {
+				selected[topic], found = i < len(included), true
+			}
+		}
+		if !found {
+			return nil, fmt.Errorf("no topic of the restore point matches %q", pattern)
+		}
+	}
+	return slices.DeleteFunc(topics, func(topic string) bool { return !selected[topic] }), nil
+}
+
+func (o *options) printRestoredNode(n rescue.RestoredNode, zone *time.Location) {
+	fmt.Fprintf(o.env.Stdout, "restore point %d of %s: %s\nnode %d of cluster %s gets %s with %s\n", n.Point,
+		human.FormatTime(n.TimeMs, zone), numFmt.Count(int64(n.Topics), "topic"), n.NodeID, n.ClusterID,
+		numFmt.Count(int64(n.Partitions), "partition"), human.FormatBytes(n.SizeBytes))
+}
