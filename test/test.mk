@@ -8,12 +8,13 @@ FUZZTIME  ?= 30s
 SAMPLE    ?= 50
 SOAKTIME  ?= 1h
 CLASS     := .
+STAGE     := .
 CLUSTER   := Kafka|Tidemark|mixed
 
 SUITES := quick unit sim compat process smoke race
 VERSION_PARTS := versions-early versions-3 versions-4
-PARTS  := live newest interop clusters faults day soak power $(VERSION_PARTS) packages builds fuzz seeds overlaps models \
-  histories upstream mutants race
+PARTS  := live newest interop clusters faults day soak power $(VERSION_PARTS) packages guest builds fuzz seeds overlaps \
+  models histories upstream mutants race
 .PHONY: $(addprefix suite-,$(SUITES)) $(addprefix part-,$(PARTS))
 
 # TIDEMARK_SEED selects the cases of random tests, and TIDEMARK_SCALE multiplies their number; see test/harness/trial.
@@ -132,7 +133,11 @@ $(addprefix part-,$(VERSION_PARTS)):
 REBUILDS := '^Test(ReplaceRecipe|Rename|SecondMachineBuildsTheSameBytes|Publish)$$'
 
 part-packages: dist
-	$(GOTEST) -tags dist -skip $(REBUILDS) ./test/dist/...
+	$(GOTEST) -tags dist -skip $(REBUILDS) ./test/dist ./test/dist/image
+
+part-guest: DISTFLAGS += -only deb,image,chart
+part-guest: dist
+	$(GO) test -tags dist -count=1 -v -timeout 3h ./test/dist/guest -run '$(STAGE)' $(TESTFLAGS)
 
 part-builds: dist cross
 	$(GOTEST) -tags dist -run $(REBUILDS) ./test/dist
