@@ -47,7 +47,7 @@ func scaling(t *testing.T, cluster *kubernetes) {
 		return k.pods[k.pending] == nil && strings.Contains(output, "node 4 has")
 	})
 	refused(t, k.evict("tidemark-0"), "disruption budget")
-	must.Succeed(t, k.try("DELETE", k.path("v1", "pods/tidemark-3"), nil, nil))
+	must.Succeed(t, k.Request("DELETE", k.path("v1", "pods/tidemark-3"), nil, nil))
 	k.until("writes go on with the deleted pod", l.more(100))
 	if second.hook == nil || second.signalled {
 		t.Fatal("the hook does not hold back the deleted pod")
@@ -76,7 +76,8 @@ func scaling(t *testing.T, cluster *kubernetes) {
 	k.expectNotRestarted(voters)
 
 	k.mayCrash = true
-	must.Succeed(t, k.try("PATCH", k.path("apps/v1", "statefulsets/tidemark"), object{"spec": object{"replicas": 5}}, nil))
+	must.Succeed(t, k.Request("PATCH", k.path("apps/v1", "statefulsets/tidemark"),
+		object{"spec": object{"replicas": 5}}, nil))
 	mentions(t, k.awaitCrash("tidemark-4"), "add brokers with the value extraBrokers")
 }
 

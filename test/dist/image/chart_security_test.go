@@ -82,7 +82,7 @@ func tlsAlone(t *testing.T, cluster *kubernetes) {
 	l.verify()
 
 	p, renewed := k.pods["tidemark-0"], k.certificate(authority)
-	must.Succeed(t, k.try("PATCH", k.path("v1", "secrets/certificate"), object{"stringData": renewed}, nil))
+	must.Succeed(t, k.Request("PATCH", k.path("v1", "secrets/certificate"), object{"stringData": renewed}, nil))
 	for _, v := range p.Spec.Volumes {
 		k.fill(p.volumes[v.Name], p.podObject, v)
 	}

@@ -71,7 +71,7 @@ func objects(t *testing.T, cluster *kubernetes) {
 	const fixed = "storage: {size: 1.5Ti, className: \"7\"}\n"
 	n.apply(fixed)
 	n.awaitPods(3)
-	refused(t, n.try("POST", n.path("v1", "pods"), object{"metadata": object{"name": "root"}, "spec": object{
+	refused(t, n.Request("POST", n.path("v1", "pods"), object{"metadata": object{"name": "root"}, "spec": object{
 		"serviceAccountName": "kafka-tidemark", "containers": []object{{"name": "a", "image": "a"}}}}, nil), "PodSecurity")
 
 	n.apply(fixed + otherValues)

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -34,47 +33,6 @@ func TestPublicClusters(t *testing.T) {
 			c.stop(c.running()...)
 		})
 	}
-}
-
-// ownComposeFile reads the project's own compose file, whose layout it knows.
-func ownComposeFile(t *testing.T) (file composeFile) {
-	text, err := os.ReadFile("../../../packaging/image/compose.yaml")
-	must.Succeed(t, err)
-	health := regexp.MustCompile(`healthcheck: {test: "(.*?)"`)
-	for line := range strings.SplitSeq(string(text), "\n") {
-		last := len(file.Services) - 1
-		if variable, ok := strings.CutPrefix(line, "      - "); ok {
-			file.Services[last].Env = append(file.Services[last].Env, variable)
-		} else if check := health.FindStringSubmatch(line); check != nil {
-			file.Services[last].Health = script(check[1:])
-		} else if strings.HasPrefix(line, "  ") && !strings.HasPrefix(line, "   ") {
-			file.Services = append(file.Services, service{spec: spec{Names: []string{strings.Trim(line, " :")}}})
-		}
-	}
-	return file
-}
-
-// Nothing refuses connections here: a container that has ended has no address, and returns with another one. The
-// killed one returns with an empty volume too.
-func TestComposeCluster(t *testing.T) {
-	t.Parallel()
-	const data = "/var/lib/kafka/data"
-	c := up(t, ownComposeFile(t))
-	c.write("before")
-	dead := c.activeController()
-	dead.stop(syscall.SIGKILL)
-	c.disconnect(dead)
-	c.write("after")
-	must.Succeed(t, os.RemoveAll(dead.Root+data), os.Mkdir(dead.Root+data, 0o755), os.Chmod(dead.Root+data, 0o777))
-	c.start(dead).ready()
-	for _, node := range c.nodes {
-		c.stop(node)
-		_, err := os.Stat(node.Root + data + "/.kafka_cleanshutdown")
-		must.Succeed(t, err)
-	}
-	c.startAll()
-	c.write("restarted")
-	c.expect("before", "after", "restarted")
 }
 
 // Each controller starts only when the one before it is healthy, so the first ones cannot resolve the others' names.

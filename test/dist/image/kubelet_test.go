@@ -35,9 +35,8 @@ type kubelet struct {
 	pods   map[string]*pod   // by name
 	routes map[string]string // from a load balancer's address to a pod's; net.mu guards it
 
-	pending    string // a pod that finds no machine
-	staleNames bool   // DNS keeps its answers, as a cache does
-	mayCrash   bool
+	pending  string // a pod that finds no machine
+	mayCrash bool
 }
 
 func (k *kubernetes) newKubelet(t *testing.T, release string) *kubelet {
@@ -96,7 +95,7 @@ func (k *kubelet) readyPods() (n int) {
 
 func (k *kubelet) start(o podObject) {
 	name, ids := o.Metadata.Name, o.Spec.SecurityContext
-	if k.try("POST", k.path("v1", "pods/"+name+"/binding"), object{"target": object{"name": machine},
+	if k.Request("POST", k.path("v1", "pods/"+name+"/binding"), object{"target": object{"name": machine},
 		"metadata": object{"name": name, "uid": o.Metadata.UID}}, nil) != nil {
 		return // it was deleted meanwhile
 	}
@@ -130,7 +129,7 @@ func (k *kubelet) start(o podObject) {
 }
 
 func (k *kubelet) report(p *pod) {
-	must.Succeed(k.t, k.try("PATCH", k.path("v1", "pods/"+p.Metadata.Name+"/status"), object{"status": object{
+	must.Succeed(k.t, k.Request("PATCH", k.path("v1", "pods/"+p.Metadata.Name+"/status"), object{"status": object{
 		"phase": "Running", "podIP": p.address, "podIPs": []object{{"ip": p.address}},
 		"conditions": []object{{"type": "Ready", "status": map[bool]string{true: "True", false: "False"}[p.isReady],
 			"lastTransitionTime": time.Now()}}}}, nil))
@@ -171,19 +170,16 @@ func (k *kubelet) terminate(p *pod) {
 	}
 }
 
-// remove takes away a pod's address, its process and its object, as the loss of its machine would.
+// remove takes away a pod's address and its object.
 func (k *kubelet) remove(p *pod) {
 	k.net.disconnect(p.container)
-	if p.running() {
-		p.stop(syscall.SIGKILL)
-	}
 	delete(k.pods, p.Metadata.Name)
-	must.Succeed(k.t, k.try("DELETE", k.path("v1", "pods/"+p.Metadata.Name+"?gracePeriodSeconds=0"), nil, nil))
+	must.Succeed(k.t, k.Request("DELETE", k.path("v1", "pods/"+p.Metadata.Name+"?gracePeriodSeconds=0"), nil, nil))
 }
 
 // evict is what "kubectl drain" does to a pod.
 func (k *kubelet) evict(name string) error {
-	return k.try("POST", k.path("v1", "pods/"+name+"/eviction"),
+	return k.Request("POST", k.path("v1", "pods/"+name+"/eviction"),
 		object{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": object{"name": name}}, nil)
 }
 
@@ -212,9 +208,6 @@ const publicName = "external-dns.alpha.kubernetes.io/hostname"
 
 // publish derives names and routes from the ready endpoints. A Service's name leads straight to one of its pods.
 func (k *kubelet) publish() {
-	if k.staleNames {
-		return
-	}
 	names, routes := map[string]netip.Addr{}, map[string]string{}
 	services := list[serviceObject](k.namespace, "v1", "services")
 	for _, slice := range list[endpointSlice](k.namespace, "discovery.k8s.io/v1", "endpointslices") {

@@ -88,7 +88,7 @@ type pod struct {
 
 func (n *namespace) secret(name string) map[string][]byte {
 	var secret struct{ Data map[string][]byte }
-	must.Succeed(n.t, n.try("GET", n.path("v1", "secrets/"+name), nil, &secret))
+	must.Succeed(n.t, n.Request("GET", n.path("v1", "secrets/"+name), nil, &secret))
 	return secret.Data
 }
 
@@ -125,7 +125,7 @@ func (n *namespace) fill(dir string, p podObject, v volumeObject) {
 		files = n.secret(v.Secret.SecretName)
 	case v.ConfigMap != nil:
 		var texts struct{ Data map[string]string }
-		must.Succeed(n.t, n.try("GET", n.path("v1", "configmaps/"+v.ConfigMap.Name), nil, &texts))
+		must.Succeed(n.t, n.Request("GET", n.path("v1", "configmaps/"+v.ConfigMap.Name), nil, &texts))
 		for name, text := range texts.Data {
 			files[name] = []byte(text)
 		}

@@ -67,6 +67,7 @@ func addFormatStep(id string) string {
 		confluent+"configure", id)
 }
 
+// The module for Python is missing here, because test/dist/guest runs it against Docker.
 var sequences = []sequence{
 	{"java-apache", kraftEnv + nodeID + clusterID + on9092 + and9094, inTmp, "",
 		[]string{advertise + "kafka:9093", apacheRun}, unfenced, []string{"9092"}},
@@ -81,13 +82,6 @@ var sequences = []sequence{
 		"/usr/sbin/testcontainers_start.sh", "bash",
 		[]string{"source " + confluent + "bash-config", advertise + "kafka:9092",
 			addFormatStep(`"$(kafka-storage random-uuid)"`), skipEnsure, stepByStep}, unfenced, []string{"9093"}},
-	{"python-zookeeper", commonEnv + brokerID + on9093, "/tc-start.sh", "sh",
-		[]string{startZooKeeper(""), "export" + zooKeeper, advertise + "$(hostname -i):9092", stepByStep},
-		oldStarted, []string{"9093"}},
-	{"python-kraft", kraftEnv + nodeID + brokerID + on9093 + and9094 + " CLUSTER_ID=MkU3OEVBNTcwNTJENDM2Qk",
-		"/tc-start.sh", "sh",
-		[]string{addFormatStep("$CLUSTER_ID"), advertise + "$(hostname -i | cut -d' ' -f1):9092", stepByStep},
-		serverStarted, []string{"9093"}},
 	{"node-zookeeper", commonEnv + nodeEnv + brokerID + zooKeeper + on9093, inTmp, "",
 		[]string{advertise + "kafka:9092", skipEnsure, startZooKeeper(""), confluent + "run"}, "", []string{"9093", "2181"}},
 	{"node-kraft", kraftEnv + nodeEnv + nodeID + brokerID + clusterID + on9093 + and9094, inTmp, "",
