@@ -3,7 +3,12 @@ package replica
 // Notifications delays the wake-ups of a request that changes several partitions, like Kafka's ActionQueue. A waiting
 // fetch would otherwise respond after the first change, and need another round trip for the others. The changes
 // themselves are visible at once. The zero value is empty, and a nil pointer delays nothing.
-type Notifications struct{ pending []anyWatcher }
+type Notifications struct{ pending []wakeUp }
+
+type wakeUp struct {
+	partition *Partition
+	watcher   anyWatcher
+}
 
 // add is like [Partition.changed].
 func (n *Notifications) add(p *Partition, moved bool) {
@@ -11,7 +16,14 @@ func (n *Notifications) add(p *Partition, moved bool) {
 		p.changed(moved)
 		return
 	}
-	n.pending = p.recordChange(n.pending, moved)
+	for _, w := range p.recordChange(make([]anyWatcher, 0, typicalWatchers), moved) {
+		// The fetch's session entry is dirty now, so the change of another request would not find the fetch. That request
+		// must not depend on this one, which may block on its next partition.
+		if op, ok := w.(*parkedOp); ok {
+			p.watch(op)
+		}
+		n.pending = append(n.pending, wakeUp{p, w})
+	}
 }
 
 // Send runs the delayed wake-ups. The caller holds no lock.
@@ -20,7 +32,10 @@ func (n *Notifications) Send() {
 		return
 	}
 	for _, w := range n.pending {
-		w.moved()
+		if op, ok := w.watcher.(*parkedOp); ok {
+			w.partition.unwatch(op)
+		}
+		w.watcher.moved()
 	}
 	n.pending = nil
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -39,5 +40,29 @@ func TestRequestWakesFetchesAfterItsLastPartition(t *testing.T) {
 	r.Topics[0].Partitions[2].FetchOffset = 1
 	if w.beginFetch(r).finish(); highWatermark != 1 || last.HighWatermark() != 2 {
 		t.Error("the wake-up for the first partition has waited for the read of another one")
+	}
+}
+
+func TestBlockedRequestDelaysNoWakeUpOfAnother(t *testing.T) {
+	w := newTestBroker(t)
+	w.topic("a", 1, self, other)
+	p, err := w.Replicas.Partition("a", 0)
+	w.must(err)
+	parked := w.beginFetch(w.openSession(other, 1)(0))
+	produce := produceRequest(t, "a", acksLeader, 0)
+	var blocked replica.Notifications
+	_, err = p.Append(slices.Clone(produce.Topics[0].Partitions[0].Records),
+		replica.AppendOptions{LeaderEpoch: replica.NoEpoch, Notifications: &blocked})
+	if w.must(err); !parked.waits() {
+		t.Fatal("the wake-up was not delayed")
+	}
+	if ask[*kmsg.ProduceResponse](w, produce); parked.waits() {
+		t.Error("the follower still waits after another request's append")
+	}
+	blocked.Send()
+	parked.finish()
+	before := w.Replicas.WakeUps()
+	if ask[*kmsg.ProduceResponse](w, produce); w.Replicas.WakeUps() != before {
+		t.Error("the completed fetch still watches the partition")
 	}
 }
