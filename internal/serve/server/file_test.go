@@ -115,17 +115,15 @@ func TestFileShared(t *testing.T) {
 	wg.Wait()
 }
 
-// truncatedFile is the file of a log that is truncated and grows again as soon as its descriptor is used.
+// truncatedFile is the file of a log that is truncated, and grows again, after a number of checks.
 type truncatedFile struct {
 	vfs.File
-	used bool
+	checks int
 }
 
-func (f *truncatedFile) Truncated() bool { return f.used }
-
-func (f *truncatedFile) Fd() (uintptr, bool) {
-	f.used = true
-	return f.File.Fd()
+func (f *truncatedFile) Truncated() bool {
+	f.checks--
+	return f.checks < 0
 }
 
 // If a file shrinks after its size was sent, the server can only close the connection.
@@ -137,9 +135,10 @@ func TestShortFile(t *testing.T) {
 		{protocol.FilePart(f, end-copyBelow, copyBelow+1)},
 		{protocol.FilePart(f, 0, end+sendChunk)},
 		{protocol.FilePart(memoryFile{data: data}, end-100, 101)},
-		{protocol.FilePart(&truncatedFile{File: f}, 0, 100)},
-		{protocol.FilePart(readpool.File{File: &truncatedFile{File: f, used: true}}, 0, end)},
-		{protocol.FilePart(&truncatedFile{File: f}, 0, end), protocol.BytesPart([]byte("tagged fields"))},
+		{protocol.FilePart(&truncatedFile{File: f, checks: 1}, 0, 100)},
+		{protocol.FilePart(&truncatedFile{File: memoryFile{data: data}, checks: 1}, 0, flushAbove)},
+		{protocol.FilePart(readpool.File{File: &truncatedFile{File: f}}, 0, end)},
+		{protocol.FilePart(&truncatedFile{File: f, checks: 1}, 0, end), protocol.BytesPart([]byte("tagged fields"))},
 	} {
 		s := fileServer(t, []protocol.Parts{body})
 		c := s.dial(t)

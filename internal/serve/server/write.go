@@ -169,9 +169,6 @@ func (w *partWriter) bytes(b []byte) error {
 
 // file adds n bytes of f, starting at pos. If the range is truncated meanwhile, the response stays incomplete.
 func (w *partWriter) file(f vfs.File, pos, n int64) (err error) {
-	if readpool.Truncated(f) { // sendfile could otherwise complete the response before the check below
-		return errShortFile
-	}
 	if w.tls != nil {
 		err = w.tls.file(f, pos, n)
 	} else {
@@ -186,6 +183,9 @@ func (w *partWriter) file(f vfs.File, pos, n int64) (err error) {
 func (w *partWriter) plainFile(f vfs.File, pos, n int64) error {
 	fd, ok := f.Fd()
 	for n > 0 {
+		if readpool.Truncated(f) { // the last chunk can complete the response before the caller's check
+			return errShortFile
+		}
 		chunk := min(n, sendChunk)
 		sent := int64(0)
 		var err error
