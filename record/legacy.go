@@ -62,7 +62,7 @@ func (it *Iterator) openSet() error {
 	case whole:
 		w.chunk = set
 	default:
-		if err := w.restart(w.room); err != nil {
+		if err := w.rewind(w.room); err != nil {
 			return err
 		}
 	}

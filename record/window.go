@@ -78,13 +78,18 @@ func (w *window) begin(room int64) error {
 	return nil
 }
 
+// rewind returns to the start of the body.
+func (w *window) rewind(room int64) error {
+	w.stop()
+	w.dropChunk()
+	return w.begin(room)
+}
+
 // restart decompresses the body again with memory for a larger record or piece, and skips to the current position. This
 // lets it wait for the memory without holding any.
 func (w *window) restart(room int64) error {
 	before := w.bound - w.left - int64(len(w.rest)+len(w.chunk))
-	w.stop()
-	w.dropChunk()
-	if err := w.begin(max(room, min(w.room+w.room/4, w.maxSize))); err != nil {
+	if err := w.rewind(max(room, min(w.room+w.room/4, w.maxSize))); err != nil {
 		return err
 	}
 	return w.skip(int(before))
@@ -123,8 +128,8 @@ func (w *window) skip(n int) error {
 	}
 }
 
-// fill extends the chunk toward a length of n bytes. It exceeds n only if the chunk was empty. It returns io.EOF if no
-// data remains.
+// fill extends the chunk toward a length of n bytes. It exceeds n only if the chunk was empty, or after a restart. It
+// returns io.EOF if no data remains.
 func (w *window) fill(n int) error {
 	if w.file != nil {
 		return w.read(n)
@@ -136,7 +141,7 @@ func (w *window) fill(n int) error {
 		return io.EOF
 	}
 	if len(w.chunk) > 0 { // src may overwrite its last piece
-		if err := w.keep(n); err != nil {
+		if err := w.keep(n); err != nil || len(w.chunk) >= n {
 			return err
 		}
 	}
@@ -183,7 +188,7 @@ func (w *window) keep(n int) error {
 		return nil
 	}
 	if w.memory != nil && room > max(w.room, minMemory) {
-		if err := w.restart(room); err != nil || len(w.chunk) == 0 {
+		if err := w.restart(room); err != nil || len(w.chunk) == 0 || len(w.chunk) >= n {
 			return err
 		}
 	}
