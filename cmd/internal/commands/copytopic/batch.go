@@ -45,7 +45,7 @@ func newSourceRecord(r *record.Record, b fetchedBatch) sourceRecord {
 
 // encode builds a batch with the codec that the records had in the source. A record larger than maxBytes is accepted
 // only if it compresses well, so encode reuses its source batch if possible, or else compresses at the highest level.
-func encode(records []sourceRecord, p producer, maxBytes int) ([]byte, error) {
+func encode(b *record.Builder, records []sourceRecord, p producer, maxBytes int) ([]byte, error) {
 	o := record.DefaultBuilderOptions()
 	o.ProducerID, o.ProducerEpoch, o.BaseSequence = p.ID, p.Epoch, p.Sequence
 	if len(records) == 1 && records[0].size > maxBytes {
@@ -57,13 +57,13 @@ func encode(records []sourceRecord, p producer, maxBytes int) ([]byte, error) {
 	for _, r := range records {
 		o.Codec = cmp.Or(o.Codec, r.codec)
 	}
-	b := record.NewBuilder(o)
+	b.Reset(o)
 	for _, r := range records {
 		if err := b.Append(r.Timestamp, r.Key, r.Value, r.Headers); err != nil {
 			return nil, err
 		}
 	}
-	return b.Bytes(), nil
+	return bytes.Clone(b.Bytes()), nil // the client may still read a request after its timeout
 }
 
 // withProducer returns a stored batch as p would send it outside a transaction.

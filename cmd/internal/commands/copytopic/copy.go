@@ -22,6 +22,7 @@ type writer struct {
 	checkpoints   checkpointStore // nil if checkpoints are disabled
 	checkpointed  bool            // the store is not empty
 	partitions    []*partition
+	builder       record.Builder
 	batchBytes    int  // limit for the uncompressed records of a batch
 	noIdempotence bool // the target has refused a producer id
 	// afterBatch is called for each acknowledged batch. Its error stops the copy.
@@ -149,7 +150,7 @@ func (w *writer) writeBatch(ctx context.Context, p *partition, records []sourceR
 			return err
 		}
 	}
-	batch, err := encode(records, *p.Producer, w.batchBytes)
+	batch, err := encode(&w.builder, records, *p.Producer, w.batchBytes)
 	if err != nil {
 		return err
 	}

@@ -280,13 +280,13 @@ func (s *sender) batch(records []timedRecord, sequence int32) ([]byte, error) {
 	options.Codec, _ = record.ParseCodec(s.conf.Text("compression.type"))
 	options.Level = s.conf.CompressionLevel()
 	options.ProducerID, options.ProducerEpoch, options.BaseSequence = s.identity.id, s.identity.epoch, sequence
-	builder := record.NewBuilder(options)
+	s.builder.Reset(options)
 	for _, r := range records {
-		if err := builder.Append(r.timestamp, r.key, r.value, r.headers); err != nil {
+		if err := s.builder.Append(r.timestamp, r.key, r.value, r.headers); err != nil {
 			return nil, err
 		}
 	}
-	return builder.Bytes(), nil
+	return slices.Clone(s.builder.Bytes()), nil // the client may still read a request after its timeout
 }
 
 func (s *sender) initProducerID(ctx context.Context) error {

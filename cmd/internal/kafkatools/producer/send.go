@@ -41,6 +41,7 @@ type sender struct {
 	open        map[int32]*openBatch
 	firstOpen   time.Time // when the oldest open batch began
 	identity    producerIdentity
+	builder     record.Builder
 	invalid     int          // records rejected because the topic's name is invalid
 	denied      *cli.Failure // an authentication or authorization failure, which fails every record
 	advised     bool         // the hint for a rejection was printed
