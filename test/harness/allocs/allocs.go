@@ -4,17 +4,19 @@ package allocs
 import (
 	"math"
 	"runtime"
+	"runtime/debug"
 	"testing"
 )
 
-// attempts is high because the race detector makes a sync.Pool drop a quarter of its items, and an operation may need
-// a dozen of them.
-const attempts = 1000
+// attempts allows for a goroutine that moves between processors, each of which has its own part of a sync.Pool.
+const attempts = 50
 
-// AtMost fails the test unless some call of run stays within the limit. Garbage collections and other goroutines can
-// only add to the count, so the lowest one is the operation's own. Do not call it from a parallel test.
+// AtMost fails the test unless some call of run stays within the limit. Other goroutines can only add to the count, so
+// the lowest one is the operation's own. Do not call it from a parallel test, or with the race detector, which makes a
+// sync.Pool drop a quarter of its items.
 func AtMost(t testing.TB, limit uint64, run func()) {
 	t.Helper()
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a garbage collection would empty the weak pools
 	lowest := uint64(math.MaxUint64)
 	for range attempts {
 		var before, after runtime.MemStats

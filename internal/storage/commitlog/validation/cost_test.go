@@ -1,10 +1,11 @@
+//go:build !race
+
 package validation
 
 import (
 	"fmt"
 	"testing"
 
-	"tidemark/internal/storage/commitlog/logconfig"
 	"tidemark/record"
 	"tidemark/test/harness/allocs"
 	"tidemark/test/harness/must"
@@ -12,25 +13,6 @@ import (
 
 // maxAllocatedBytes applies to a batch of any size.
 const maxAllocatedBytes = 1 << 10
-
-// peakMemory is a record.Memory that records the largest reservation.
-type peakMemory struct{ bytes int }
-
-func (m *peakMemory) Acquire(n int64) { m.bytes = max(m.bytes, int(n)) }
-func (*peakMemory) Release(int64)     {}
-
-// producing returns a function that validates a batch for a topic with the given codec.
-func producing(t testing.TB, batch []byte, target record.Codec, memory record.Memory) func() {
-	config := logconfig.Default()
-	config.CompressionType, config.MaxMessageBytes = logconfig.CompressionType(target), 2<<20
-	return func() {
-		v := Validator{Config: &config, NowMs: nowMs, Decode: record.IterOptions{Memory: memory}}
-		defer v.Release()
-		if _, err := v.Check(batch); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
 
 // reading returns a function that decodes a batch with its keys and values, like compaction and the tools.
 func reading(t *testing.T, batch []byte) func() {
