@@ -21,3 +21,19 @@ func BenchmarkAppend(b *testing.B) {
 		m.SetEndOffset(i + 1)
 	}
 }
+
+// A follower that catches up stores about this many small transactions with one fetch of 10 MB.
+func BenchmarkReplicateTransactions(b *testing.B) {
+	m := newTest(b)
+	for b.Loop() {
+		m.clear()
+		u := m.Begin(Replication)
+		for i := range int64(60000) {
+			must.Succeed(b, u.Add(txn(data(i%64, 0, 0, 1, 2*i))), u.Add(end(i%64, 0, 2*i+1, false, 0)))
+		}
+		m.Apply(u)
+		for _, c := range u.Completed() {
+			must.Succeed(b, m.CompleteTxn(c))
+		}
+	}
+}

@@ -77,9 +77,9 @@ func (m *Manager) Apply(u *Update) {
 			e := p.updated
 			m.producers.put(producerID, &e)
 		}
-		for _, t := range p.started {
-			m.ongoing.put(t)
-		}
+	}
+	for _, t := range u.started {
+		m.ongoing.put(t)
 	}
 }
 

@@ -478,3 +478,27 @@ func TestLateMarkerDoesNotLowerTheEpoch(t *testing.T) {
 		t.Errorf("error %v", err)
 	}
 }
+
+func TestAbortAfterCommitsInOneUpdate(t *testing.T) {
+	m := newTest(t)
+	u := m.Begin(Replication)
+	for _, b := range []Batch{
+		txn(data(2, 0, 0, 1, 0)), txn(data(1, 0, 0, 1, 1)), end(2, 1, 2, false, 0), end(1, 1, 3, false, 0),
+		txn(data(1, 1, 0, 1, 4)), txn(data(2, 1, 0, 1, 5)), end(1, 2, 6, true, 0),
+	} {
+		must.Succeed(t, u.Add(b))
+	}
+	m.Apply(u)
+	done := u.Completed()
+	must.Succeed(t, m.CompleteTxn(done[0]), m.CompleteTxn(done[1]))
+	if abort := done[2]; !abort.Aborted || abort.FirstOffset != 4 || m.LastStableOffset(abort) != 5 {
+		t.Errorf("%+v has the last stable offset %d", abort, m.LastStableOffset(abort))
+	}
+	must.Succeed(t, m.CompleteTxn(done[2]))
+	for highWatermark, want := range []int64{0, 0, 0, 1, 4, 4, 4, 5} {
+		m.UpdateHighWatermark(int64(highWatermark))
+		if got, _ := m.FirstUnstableOffset(); got != want {
+			t.Errorf("high watermark %d: first unstable offset %d, want %d", highWatermark, got, want)
+		}
+	}
+}

@@ -47,6 +47,7 @@ type Update struct {
 	m         *Manager
 	origin    Origin
 	pending   longMap[*pendingEntry]
+	started   []ongoingTxn // in offset order, so that Apply shifts no elements
 	completed []CompletedTxn
 }
 
@@ -54,7 +55,6 @@ type Update struct {
 type pendingEntry struct {
 	current *Entry
 	updated Entry
-	started []ongoingTxn
 }
 
 // Begin starts an append.
@@ -114,7 +114,7 @@ func (u *Update) addData(p *pendingEntry, b Batch) error {
 		return &InvalidTxnStateError{location: u.location(b)}
 	case !open && b.Transactional:
 		e.CurrentTxnFirstOffset = b.BaseOffset
-		p.started = append(p.started, ongoingTxn{producerID: b.ProducerID, firstOffset: b.BaseOffset})
+		u.started = append(u.started, ongoingTxn{producerID: b.ProducerID, firstOffset: b.BaseOffset})
 	}
 	return nil
 }
