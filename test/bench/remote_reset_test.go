@@ -31,6 +31,8 @@ func (s *session) remoteReset(dir string) string {
 		_, err := offsetsAt(w, data{topic: "t", partitions: partitions}, l.latest()+1)
 		return err
 	}))
+	// A new leader checks the bucket and writes a catalog for each partition, which is not part of a reset.
+	s.settled(&counted{total: func() download { return download{requests: server.Requests.Load()} }}, 2*time.Second)
 	var out string
 	at, before, began := l.timeFrom(l.end/3), requests.Load(), time.Now()
 	mostKiB, err := mostAnonymous(process.PID(), func() {
@@ -62,6 +64,7 @@ func (s *shelf) serve(delay time.Duration) (*s3test.Server, *atomic.Int64) {
 		}
 		requests.Add(1)
 		pause(r.Context(), delay)
+		w.Header().Set("Content-Type", "application/octet-stream") // the broker would take text for an error page
 		http.ServeFile(w, r, filepath.Join(s.root, strings.TrimPrefix(r.URL.Path, "/"+s3test.Bucket)))
 	})
 	return server, requests
