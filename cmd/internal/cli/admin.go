@@ -103,21 +103,35 @@ func (a *Admin) listOffsetsOnce(ctx context.Context, found []OffsetResult, open 
 		}
 		byLeader[found[i].Leader] = append(byLeader[found[i].Leader], i)
 	}
+	results := make(chan []int, len(byLeader))
 	for leader, items := range byLeader {
-		request := listOffsetsRequest(found, items, timestamp)
-		if a.ReadCommitted {
-			request.IsolationLevel = 1
+		send := func() { results <- a.listOffsetsAt(ctx, leader, found, items, timestamp) }
+		if a.controllers != nil { // that client is not safe for concurrent use
+			send()
+		} else {
+			go send() // each leader can take seconds for remote storage or a cold disk
 		}
-		response, err := SendTo[*kmsg.ListOffsetsResponse](ctx, a, leader, "listOffsets", request)
-		if err != nil {
-			for _, i := range items {
-				found[i].Err = AsFailure(err)
-			}
-			continue
-		}
-		again = append(again, takeOffsets(found, items, response)...)
+	}
+	for range byLeader {
+		again = append(again, <-results...)
 	}
 	return again
+}
+
+func (a *Admin) listOffsetsAt(ctx context.Context, leader int32, found []OffsetResult, items []int, timestamp int64,
+) (again []int) {
+	request := listOffsetsRequest(found, items, timestamp)
+	if a.ReadCommitted {
+		request.IsolationLevel = 1
+	}
+	response, err := SendTo[*kmsg.ListOffsetsResponse](ctx, a, leader, "listOffsets", request)
+	if err == nil {
+		return takeOffsets(found, items, response)
+	}
+	for _, i := range items {
+		found[i].Err = AsFailure(err)
+	}
+	return nil
 }
 
 func listOffsetsRequest(found []OffsetResult, items []int, timestamp int64) *kmsg.ListOffsetsRequest {

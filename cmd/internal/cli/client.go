@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"tidemark/internal/base/await"
@@ -228,7 +229,7 @@ func addressOf(host string) string {
 	return host
 }
 
-// Admin sends admin requests to brokers, one at a time, and retries for as long as Kafka's admin client would. With
+// Admin sends admin requests to brokers for one caller, and retries for as long as Kafka's admin client would. With
 // bootstrap.controllers, it sends them to controllers.
 type Admin struct {
 	// ReadCommitted makes ListOffsets stop at the last stable offset.
@@ -240,7 +241,8 @@ type Admin struct {
 	timeout     time.Duration
 	attempt     time.Duration
 	seeds       []string
-	seedChosen  bool              // see chooseSeed
+	seedChosen  atomic.Bool       // see chooseSeed
+	logMu       sync.Mutex        // ListOffsets sends to all leaders at once
 	controllers *controllerClient // nil if requests go to brokers
 }
 
@@ -323,7 +325,10 @@ func sendWith[R kmsg.Response](ctx context.Context, a *Admin, call string, reque
 		if rejected, ok := errors.AsType[*Failure](err); ok {
 			return none, rejected
 		}
-		if f := LogAuthFailure(ctx, a.env, AdminClient, a.settings, err); f != nil {
+		a.logMu.Lock()
+		f := LogAuthFailure(ctx, a.env, AdminClient, a.settings, err)
+		a.logMu.Unlock()
+		if f != nil {
 			return none, f
 		}
 		if IsUnsupported(err) {
@@ -350,8 +355,7 @@ func (a *Admin) try(ctx context.Context, request kmsg.Request, send func(context
 	limited, cancel := context.WithTimeout(ctx, limit+probeTimeout)
 	defer cancel()
 	response, err := send(limited)
-	if err != nil && a.seedChosen {
-		a.seedChosen = false
+	if err != nil && a.seedChosen.Swap(false) {
 		_ = a.client.UpdateSeedBrokers(a.seeds...) // the seeds were validated when the client was created
 	}
 	if err != nil && a.controllers == nil && time.Since(began) >= a.attempt {
@@ -363,7 +367,7 @@ func (a *Admin) try(ctx context.Context, request kmsg.Request, send func(context
 // chooseSeed limits the client to the first bootstrap server that responds promptly, until a request fails. The client
 // library keeps rotating through its seeds, so a frozen one would stall requests even after the brokers are known.
 func (a *Admin) chooseSeed(ctx context.Context) {
-	if a.seedChosen || len(a.seeds) == 1 || a.controllers != nil {
+	if a.seedChosen.Load() || len(a.seeds) == 1 || a.controllers != nil {
 		return
 	}
 	for i, seed := range a.client.SeedBrokers() {
@@ -371,7 +375,7 @@ func (a *Admin) chooseSeed(ctx context.Context) {
 		_, err := seed.Request(brief, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
 		cancel()
 		if err == nil {
-			a.seedChosen = a.client.UpdateSeedBrokers(a.seeds[i]) == nil
+			a.seedChosen.Store(a.client.UpdateSeedBrokers(a.seeds[i]) == nil)
 		}
 		if err == nil || AuthFailure(err) != nil {
 			return
