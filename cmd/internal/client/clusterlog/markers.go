@@ -1,14 +1,8 @@
 package clusterlog
 
 import (
-	"context"
 	"errors"
-	"sync"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"tidemark/cmd/internal/cli"
-	"tidemark/internal/kafka"
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/format/batchlog"
@@ -62,55 +56,4 @@ func firstMatch(batches []byte, f *filter.Filter) (commitlog.TimestampOffset, er
 		}
 	}
 	return none, nil
-}
-
-// markerFetchBytes is enough for a transaction marker, which has 78 bytes.
-const markerFetchBytes = 128
-
-// FindMarkers returns those of the offsets that hold a transaction marker. It sends one small fetch to each leader, and
-// omits the partitions for which that fails, for example because the user has no Read permission.
-func FindMarkers(ctx context.Context, admin *cli.Admin, offsets []cli.OffsetResult) map[kafka.TopicPartition]int64 {
-	byLeader := map[int32][]cli.OffsetResult{}
-	for _, o := range offsets {
-		if o.Offset >= 0 && o.Leader >= 0 {
-			byLeader[o.Leader] = append(byLeader[o.Leader], o)
-		}
-	}
-	responses := make(chan *kmsg.FetchResponse, len(byLeader))
-	var running sync.WaitGroup
-	for leader, some := range byLeader {
-		running.Go(func() {
-			if response, err := admin.Client().Broker(int(leader)).Request(ctx, markerFetch(some)); err == nil {
-				responses <- response.(*kmsg.FetchResponse)
-			}
-		})
-	}
-	running.Wait()
-	close(responses)
-	markers := map[kafka.TopicPartition]int64{}
-	for response := range responses {
-		for _, t := range response.Topics {
-			for _, p := range t.Partitions {
-				if h, err := record.ParseHeader(p.RecordBatches); err == nil && h.IsControl() {
-					markers[kafka.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = h.BaseOffset
-				}
-			}
-		}
-	}
-	return markers
-}
-
-func markerFetch(offsets []cli.OffsetResult) fetchRequest {
-	request, byName := fetchRequest{kmsg.NewPtrFetchRequest(), lastLeaderOnlyFetch}, map[string]int{}
-	request.MaxWaitMillis = int32(fetchWait.Milliseconds())
-	for _, o := range offsets {
-		if _, ok := byName[o.Topic]; !ok {
-			byName[o.Topic] = len(request.Topics)
-			request.Topics = append(request.Topics, kmsg.FetchRequestTopic{Topic: o.Topic})
-		}
-		t, p := &request.Topics[byName[o.Topic]], kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.FetchOffset, p.PartitionMaxBytes = o.ID, o.Offset, markerFetchBytes
-		t.Partitions = append(t.Partitions, p)
-	}
-	return request
 }

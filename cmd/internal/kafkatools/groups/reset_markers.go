@@ -10,6 +10,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/client/clusterlog"
+	"tidemark/internal/human"
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/storage/search/logsearch"
@@ -41,16 +42,18 @@ func (c *client) explainMarkers(ctx context.Context, led []cli.Partition, found 
 	}
 	ctx, cancel := context.WithTimeout(ctx, markerCheckTimeout)
 	defer cancel()
-	markers := clusterlog.FindMarkers(ctx, c.admin, offsets)
+	markers, unchecked := clusterlog.FindMarkers(ctx, c.admin, offsets)
+	c.reportUnchecked(unchecked)
 	if len(markers) == 0 {
 		return
 	}
+	names := slices.SortedFunc(maps.Keys(markers), kafka.TopicPartition.Compare)
 	cluster, err := clusterlog.ConnectQuietly(ctx, c.env, c.settings)
 	if err != nil {
+		c.reportUnchecked(names)
 		return
 	}
 	defer cluster.Close()
-	names := slices.SortedFunc(maps.Keys(markers), kafka.TopicPartition.Compare)
 	hits := make([]*logsearch.MarkerHit, len(names))
 	var checks errgroup.Group
 	checks.SetLimit(concurrentMarkerChecks)
@@ -75,4 +78,16 @@ func (c *client) explainMarkers(ctx context.Context, led []cli.Partition, found 
 	if reported {
 		c.env.Advise("%s", advice)
 	}
+}
+
+func (c *client) reportUnchecked(partitions []kafka.TopicPartition) {
+	if len(partitions) == 0 {
+		return
+	}
+	names := make([]string, len(partitions))
+	for i, p := range partitions {
+		names[i] = p.String()
+	}
+	c.env.Advise("the check for transaction markers did not finish for %s; if their producers use transactions, check "+
+		"the new offsets with tidemark log find --time", human.List(names))
 }

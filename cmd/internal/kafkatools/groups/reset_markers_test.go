@@ -54,4 +54,7 @@ func TestResetExplainsMarkers(t *testing.T) {
 	}
 	expectSilence("PT10H", tidemarktest.Fault{Delay: 1})
 	expectSilence("PT2H", tidemarktest.Fault{Err: kerr.TopicAuthorizationFailed})
+
+	defer b.Inject(kmsg.Fetch, tidemarktest.Fault{Err: kerr.KafkaStorageError}).Remove()
+	clitest.ExpectCombined(t, Tool, reset+" --by-duration PT2H", 0, "markers did not finish for out-0")
 }
