@@ -247,3 +247,30 @@ func TestScrubReplacesMissingFilesOfSealedSegments(t *testing.T) {
 		t.Errorf("got the calls %v, want only those for the seals", calls)
 	}
 }
+
+func TestFirstUseFindsBadFilesThatTheScrubSkipped(t *testing.T) {
+	w := lateLog(t, 2)
+	scrubAll(t, w)
+	must.Succeed(t, w.close())
+	for _, name := range []string{layout.SummaryName(0), layout.FileName(0, layout.OffsetIndex),
+		layout.FileName(0, layout.TimeIndex), layout.FileName(0, layout.TxnIndex)} {
+		file := w.log.path(name)
+		good := must.Value(vfs.ReadFile(w.mem, file))
+		flipped := bytes.Clone(good)
+		flipped[len(good)-9] ^= 1
+		for fault, bad := range map[string][]byte{"empty": {}, "halved": good[:len(good)/2], "flipped": flipped,
+			"zeros": make([]byte, len(good)), "deleted while open": nil} {
+			for kind, request := range groupRequests {
+				after := w.crash(rand.New(rand.NewPCG(1, 1)), 1)
+				after.clean, after.buildIndexes = true, func(func()) {}
+				must.Succeed(t, vfs.WriteFileAtomic(after.mem, file, bad), after.open())
+				if scrubAll(t, after); bad == nil {
+					must.Succeed(t, after.mem.Remove(file))
+				}
+				if err := request(after.log, 20); err != nil {
+					t.Errorf("%s, %s, %s: %v", name, fault, kind, err)
+				}
+			}
+		}
+	}
+}
