@@ -49,7 +49,7 @@ func (r *replicaLog) wantNoHoles() {
 	r.opened().wantState(whole)
 }
 
-func (r *replicaLog) repairFrom(sources ...restore.Source) error {
+func (r *replicaLog) repairFrom(sources ...selfheal.Source) error {
 	_, err := r.log.Restorer().Repair(r.t.Context(), sources, func() error { return nil })
 	return err
 }
