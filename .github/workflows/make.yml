@@ -53,6 +53,7 @@ jobs:
         shell: bash
         run: |
           git config --global --add safe.directory "$PWD" # the checkout belongs to a user outside the container
+          git config --global --add safe.directory "$PWD/.git" # for tests that clone the checkout
           export TIDEMARK_SEED=${SEED:-$((RANDOM * 32768 + RANDOM + 1))}
           echo "To repeat this run: TIDEMARK_SEED=$TIDEMARK_SEED make $ARGUMENTS" | tee -a "$GITHUB_STEP_SUMMARY"
           xargs make <<<"$ARGUMENTS"

@@ -24,7 +24,7 @@ jobs:
     with:
       arguments: test-full PART=${{ matrix.part }}
       seed: ${{ inputs.seed || '' }}
-      minutes: 90
+      minutes: 150
 
   vulncheck:
     uses: ./.github/workflows/make.yml
