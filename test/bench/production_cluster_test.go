@@ -56,7 +56,8 @@ func perfTools(b *testing.B) *oracle.Kafka {
 	directives := tempFile(b, `[{match: "com/sun/crypto/provider/*.*", c2: {Exclude: false}},`,
 		`{match: "*.*", c2: {Exclude: true}}]`)
 	return oracle.Get(b, oracle.Version).WithOptions(b, "-XX:TieredStopAtLevel=4", "-XX:Tier4InvocationThreshold=600",
-		"-XX:-DisplayVMOutput", "-XX:CompilerDirectivesFile="+directives)
+		"-XX:-DisplayVMOutput", "-XX:CompilerDirectivesFile="+directives,
+		"-Xmx1g") // a lagging consumer holds a response of up to 50 MiB from each broker, and prefetches more
 }
 
 func startSecured(b *testing.B, tools *oracle.Kafka, program cluster.Program) *securedCluster {

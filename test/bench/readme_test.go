@@ -26,8 +26,8 @@ var brokerColumns = []string{"Kafka", "Tidemark"}
 var readmeRows = []readmeRow{
 	{"[Three nodes] with `acks=all`, TLS, SCRAM, ACLs, 300 partitions and two groups: CPU per record in full batches",
 		"µs", "production", "`full`", brokerColumns},
-	{"The same with one record per batch", "µs", "production", "`single`", brokerColumns},
-	{"The same with transactions", "µs", "production", "`transactions`", brokerColumns},
+	{"CPU per record with one per batch, at up to 1,000 records/s", "µs", "production", "`single`", brokerColumns},
+	{"CPU per record in transactions, at up to 500 records/s", "µs", "production", "`transactions`", brokerColumns},
 	{"Mean produce latency of that cluster at 30 records/s", "ms", "production", "`light`", []string{"mean latency, ms"}},
 	{"Memory of the three nodes at full speed", "MiB", "production", "`full`", []string{"memory, MiB"}},
 	{"Timestamp lookup in 200 partitions on a [cold disk] (simulated: 20 ms per read, 64 at a time)",
