@@ -33,7 +33,7 @@ func (w *testLog) lossSource() selfheal.Source {
 }
 
 // consent agrees to a preview and its suggestions.
-func (w *testLog) consent(sources ...restore.Source) selfheal.LossConsent {
+func (w *testLog) consent(sources ...selfheal.Source) selfheal.LossConsent {
 	w.t.Helper()
 	report, err := w.log.Restorer().PreviewLoss(w.t.Context(), sources, selfheal.LossConsent{})
 	must.Succeed(w.t, err)
@@ -48,7 +48,7 @@ func (w *testLog) consent(sources ...restore.Source) selfheal.LossConsent {
 	return c
 }
 
-func (w *testLog) accept(c selfheal.LossConsent, sources ...restore.Source) error {
+func (w *testLog) accept(c selfheal.LossConsent, sources ...selfheal.Source) error {
 	_, err := w.c.AcceptLoss(w.t.Context(), testName, w.log, sources, c)
 	return err
 }
@@ -104,7 +104,7 @@ func TestAcceptLossKeepsEverythingElse(t *testing.T) {
 	}
 }
 
-func (w *testLog) wantRefusal(text string, c selfheal.LossConsent, sources ...restore.Source) {
+func (w *testLog) wantRefusal(text string, c selfheal.LossConsent, sources ...selfheal.Source) {
 	w.t.Helper()
 	before := w.names()
 	err := w.accept(c, sources...)

@@ -82,7 +82,7 @@ func (w *testLog) corruptBatches(pick func(h record.Header) bool) {
 	}
 }
 
-func (w *testLog) repair(sources ...restore.Source) error {
+func (w *testLog) repair(sources ...selfheal.Source) error {
 	_, err := w.c.Repair(w.t.Context(), testName, w.log, sources)
 	return err
 }
