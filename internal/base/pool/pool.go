@@ -24,4 +24,4 @@ func Get[T any](p *sync.Pool) *T {
 }
 
 // PutWeak offers an object for reuse until the next garbage collection, which frees it.
-func PutWeak[T any](p *sync.Pool, object *T) { p.Put(weak.Make(object)) }
+func PutWeak[T any](p *sync.Pool, object *T) { p.Put(weak.Make(object)) } //nolint:staticcheck // it is a single pointer
