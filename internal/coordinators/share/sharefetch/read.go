@@ -82,9 +82,10 @@ func (p *partition) acquire(f *Fetch, out *PartitionResult, d share.AcquireReque
 	s := scans.Get().(*batchScanner)
 	defer s.recycle()
 	for {
-		offset, end, open, _ := p.position(f)
+		offset, end, open, err := p.position(f)
 		if !open {
-			return false
+			out.Err = err
+			return err != nil
 		}
 		read := logRead{request: f.readRequest(offset, maxBytes), batches: s}
 		maxRecords := min(d.MaxRecords, shareConfig(&f.Config).MaxInFlight)
@@ -114,9 +115,13 @@ func (p *partition) acquireFrom(read *logRead, f *Fetch, out *PartitionResult, d
 ) (found, outdated bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.dropped != nil {
+		out.Err = p.dropped
+		return true, false
+	}
 	c := shareConfig(&f.Config)
 	offset, open := p.machine.Next(c)
-	if !open || p.dropped != nil || f.Session.closed.Load() { // a closed session would never release the records
+	if !open || f.Session.closed.Load() { // a closed session would never release the records
 		return false, false
 	}
 	if offset != read.request.Offset {
