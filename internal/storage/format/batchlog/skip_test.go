@@ -3,6 +3,7 @@ package batchlog
 import (
 	"bytes"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -61,6 +62,33 @@ func TestSkipValidReportsATransactionalBatch(t *testing.T) {
 		r.Next()
 		if got, err := r.SkipValid(NoLimit, NoLimit); got != want || err != nil || r.Batches() != 3 {
 			t.Errorf("got %v, %v after %d batches, want %v", got, err, r.Batches(), want)
+		}
+	}
+}
+
+// singleRecords returns batches with random values of different sizes, and their positions.
+func singleRecords(t testing.TB, n int) (log []byte, starts []int) {
+	random := rand.NewChaCha8([32]byte{})
+	for offset := range int64(n) {
+		b, value := record.NewBuilder(record.BuilderOptions{BaseOffset: offset}), make([]byte, 100+random.Uint64()%60)
+		_, _ = random.Read(value)
+		if err := b.Append(1000, nil, value, nil); err != nil {
+			t.Fatal(err)
+		}
+		log, starts = append(log, b.Bytes()...), append(starts, len(log))
+	}
+	return log, starts
+}
+
+func BenchmarkSkipValid(b *testing.B) {
+	log, _ := singleRecords(b, 5000)
+	b.SetBytes(int64(len(log)))
+	var r Reader
+	for b.Loop() {
+		for r.Reset(bytes.NewReader(log), 0, int64(len(log)), Options{Limit: NoLimit, Checksums: true}); r.Next(); {
+			if _, err := r.SkipValid(NoLimit, NoLimit); err != nil {
+				b.Fatal(err)
+			}
 		}
 	}
 }
