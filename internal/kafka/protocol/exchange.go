@@ -6,8 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Handler handles requests. Package server calls it and knows nothing else of the layers above.
@@ -98,11 +96,6 @@ type Response struct {
 	// Release, when not nil, is called once, after the last byte was written or
 	// when that can no longer happen.
 	Release func()
-}
-
-// Reply returns a response with one message, whose version must be set.
-func Reply(r kmsg.Response) Response {
-	return Response{Body: Parts{BytesPart(r.AppendTo(nil))}}
 }
 
 // Principal is the identity of a connection's client.

@@ -96,7 +96,7 @@ func (c *call) encode(r kmsg.Response) protocol.Response {
 		}
 	}
 	c.noteErrors(r)
-	return encodeResponse(r)
+	return protocol.Reply(r)
 }
 
 // charge charges a Produce request and returns its throttle time. With acks=0 only the bytes count, as in Kafka.
