@@ -87,7 +87,7 @@ func (m *StateMachine) DeleteOffsets(id string, topics []TopicPartitions) (each 
 				continue
 			}
 			each = append(each, nil)
-			if _, ok := m.offsets.get(id, t.Topic, p); ok || m.pending.has(id, t.Topic, p) {
+			if _, ok := m.offsets.get(id, t.Topic, p); ok || m.pending.of(id, t.Topic).has(p) {
 				records = append(records, Record{Key: stored.OffsetKey(id, t.Topic, p)})
 			}
 		}

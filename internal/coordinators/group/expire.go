@@ -44,7 +44,7 @@ func (m *StateMachine) expireOffsets(id string, g group, b *batches, batchBytes 
 		}
 		for _, partition := range slices.Sorted(maps.Keys(topics[topic])) {
 			o := topics[topic][partition]
-			if !o.expired(now, retention, from) || m.pending.has(id, topic, partition) {
+			if !o.expired(now, retention, from) || m.pending.of(id, topic).has(partition) {
 				none = false
 				continue
 			}

@@ -18,10 +18,10 @@ type FetchedTopic struct {
 // FetchedPartition is the offset of one partition.
 type FetchedPartition struct {
 	Partition   int32
-	Err         error // nil or ErrUnstableOffset
-	Offset      int64 // -1 if none
 	LeaderEpoch int32 // -1 if unknown
+	Offset      int64 // -1 if none
 	Metadata    string
+	Err         error // nil or ErrUnstableOffset
 }
 
 func noOffset(partition int32, err error) FetchedPartition {
@@ -59,11 +59,11 @@ func (m *StateMachine) Fetch(r *FetchRequest) ([]FetchedTopic, error) {
 }
 
 func (m *StateMachine) fetchTopic(group string, t TopicPartitions, stable bool) FetchedTopic {
-	committed, pending := m.offsets[group][t.Topic], m.pending.open[group][t.Topic]
+	committed, pending := m.offsets[group][t.Topic], m.pending.of(group, t.Topic)
 	out := make([]FetchedPartition, len(t.Partitions))
 	for i, p := range t.Partitions {
 		switch o, ok := committed[p]; {
-		case stable && pending[p] > 0:
+		case stable && pending.has(p):
 			out[i] = noOffset(p, ErrUnstableOffset)
 		case !ok, otherTopic(o.TopicID, t.TopicID):
 			out[i] = noOffset(p, nil)

@@ -106,9 +106,12 @@ func newPendingOffsets() pendingOffsets {
 	return pendingOffsets{byProducer: map[int64]offsetTable{}, open: map[string]map[string]map[int32]int{}}
 }
 
-func (p *pendingOffsets) has(group, topic string, partition int32) bool {
-	return p.open[group][topic][partition] > 0
-}
+// pendingCounts is the part of pendingOffsets.open for one group and topic.
+type pendingCounts map[int32]int
+
+func (c pendingCounts) has(partition int32) bool { return c[partition] > 0 }
+
+func (p *pendingOffsets) of(group, topic string) pendingCounts { return p.open[group][topic] }
 
 func (p *pendingOffsets) put(producer int64, group, topic string, partition int32, o Offset) {
 	table := p.byProducer[producer]
@@ -147,7 +150,7 @@ func (p *pendingOffsets) count(group, topic string, partition int32, n int) {
 
 // remove forgets an offset in all transactions.
 func (p *pendingOffsets) remove(group, topic string, partition int32) {
-	if !p.has(group, topic, partition) {
+	if !p.of(group, topic).has(partition) {
 		return
 	}
 	for _, table := range p.byProducer {

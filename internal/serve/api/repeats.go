@@ -23,6 +23,9 @@ type seenPartitions struct {
 	topics map[topicKey]int32
 	topic  int32               // the number of the current topic
 	words  map[[2]int32]uint64 // by topic number and partition/64
+	// Requests usually list partitions in order, so the last word is kept outside the map.
+	key  [2]int32
+	word uint64
 }
 
 func newSeenPartitions() seenPartitions {
@@ -42,9 +45,13 @@ func (s *seenPartitions) setTopic(topic topicKey) {
 // seenBefore records a partition and reports whether it was seen before.
 func (s *seenPartitions) seenBefore(partition int32) bool {
 	key, bit := [2]int32{s.topic, partition >> 6}, uint64(1)<<(partition&63)
-	word := s.words[key]
-	s.words[key] = word | bit
-	return word&bit != 0
+	if key != s.key {
+		s.words[s.key] = s.word
+		s.key, s.word = key, s.words[key]
+	}
+	seen := s.word&bit != 0
+	s.word |= bit
+	return seen
 }
 
 // seenNames finds the repeated names of a request.
