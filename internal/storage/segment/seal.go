@@ -41,7 +41,9 @@ const (
 	sealStored  // this process has written it, or the scrub has compared the whole fingerprint
 )
 
-func (x *indexSet) sealed() bool { return x.seal >= sealAdopted }
+func (x *indexSet) sealTried() bool { return x.seal != sealUnknown && x.seal != sealExpected }
+
+func (x *indexSet) sealed() bool { return x.seal == sealAdopted || x.seal == sealStored }
 
 // FileSum is the fingerprint of an index file.
 type FileSum struct {

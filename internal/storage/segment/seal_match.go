@@ -16,7 +16,7 @@ func (s *Segment) storedSeal() (Seal, bool) {
 
 // trySeal adopts the results in the stored seal, if there is one and it matches the files. The caller holds checkMu.
 func (s *Segment) trySeal() error {
-	if s.current.load().seal > sealExpected || s.isActive() {
+	if s.current.load().sealTried() || s.isActive() {
 		return nil
 	}
 	s.current.update(func(f *fileSet) { f.seal = sealAbsent })
