@@ -20,6 +20,8 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/test/harness/eventually"
+	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
 )
 
 // deliveries is a broker with one record in the topic "a", and a store whose writes end when the test says so.
@@ -154,6 +156,28 @@ func TestShareFetchNamesTheNewLeader(t *testing.T) {
 	}
 	if n := d.armed.Load(); n != 0 {
 		t.Errorf("%d timers are left", n)
+	}
+}
+
+func TestShareFetchReportsALeaderChangeDuringItsRead(t *testing.T) {
+	var duringRead atomic.Pointer[func()]
+	fs := faultfs.Wrap(vfs.NewMem(), faultfs.Func(func(op faultfs.Op, _ string) error {
+		if f := duringRead.Load(); op == faultfs.ReadAt && f != nil {
+			(*f)()
+		}
+		return nil
+	}))
+	d := newDeliveriesOn(t, newTestBrokerOn(t, fs, time.Now, nil, func(*replica.Options) {}))
+	log, err := d.Replicas.Partition("a", 0)
+	d.must(err)
+	duringRead.Store(new(func() { d.ShareFetches.Resign(log) }))
+	// Without MinBytes, the first read is also the last.
+	r := d.answer(d.send(t.Context(), &kmsg.ShareFetchRequest{Version: 2, GroupID: new("g"), MemberID: new("m"),
+		MaxBytes: 1000, MaxRecords: 10, MaxWaitMillis: 1000, Topics: []kmsg.ShareFetchRequestTopic{
+			{TopicID: topicID("a"), Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}}}))
+	duringRead.Store(nil)
+	if len(r.Topics) != 1 || r.Topics[0].Partitions[0].ErrorCode != kerr.NotLeaderForPartition.Code {
+		t.Errorf("got %+v", r)
 	}
 }
 
