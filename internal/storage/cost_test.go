@@ -27,20 +27,21 @@ import (
 // cost is the file system calls and the allocated bytes per batch.
 type cost struct{ calls, bytes float64 }
 
-// batchKinds were recorded from librdkafka by testdata/record.py. "compacted" is what the cleaner leaves of "tiny".
-var batchKinds = [...]string{"tiny", "compacted", "tiny-lz4", "transactions", "full", "large"}
+// batchKinds were recorded by testdata/record.py, the last from the Java client and the others from librdkafka.
+// "compacted" is what the cleaner leaves of "tiny".
+var batchKinds = [...]string{"tiny", "compacted", "tiny-lz4", "transactions", "full", "large", "java-zstd"}
 
 // costLimits has a column for each of batchKinds. A limit includes the batch's share of the fixed cost of the step. Run
 // the test with -v to see the actual values.
 var costLimits = map[string][len(batchKinds)]cost{
-	"produce":   {{1.4, 500}, {}, {1.3, 1200}, {1.3, 540}, {3.2, 850}, {4.1, 4000}},
-	"replicate": {{0.02, 17}, {0.03, 23}, {0.03, 25}, {0.03, 240}, {0.59, 580}, {9.8, 5800}},
-	"fetch":     {{0.01, 6}, {0.01, 10}, {0.01, 12}, {0.01, 12}, {0.52, 260}, {23, 3200}},
-	"iterate":   {{0.11, 19}, {0.12, 34}, {0.06, 48}, {0.06, 62}, {2.9, 310}, {23, 3300}},
-	"headers":   {{0.01, 54}, {0.01, 83}, {0.01, 110}, {0.01, 110}, {1.3, 260}, {1.4, 3200}},
-	"recover":   {{0.03, 200}, {0.05, 150}, {0.06, 170}, {0.06, 600}, {1.6, 7900}, {41, 110000}},
-	"scrub":     {{0.02, 12}, {0.02, 17}, {0.03, 21}, {0.02, 19}, {0.71, 510}, {38, 4500}},
-	"compact":   {{0.05, 150}, {0.07, 240}, {0.07, 330}, {0.07, 320}, {2.7, 6600}, {28, 1800000}},
+	"produce":   {{1.4, 500}, {}, {1.3, 1200}, {1.3, 540}, {3.2, 850}, {4.1, 4000}, {4.5, 7000}},
+	"replicate": {{0.02, 17}, {0.03, 23}, {0.03, 25}, {0.03, 240}, {0.59, 580}, {9.8, 5800}, {12, 10000}},
+	"fetch":     {{0.01, 6}, {0.01, 10}, {0.01, 12}, {0.01, 12}, {0.52, 260}, {23, 3200}, {1, 6300}},
+	"iterate":   {{0.11, 19}, {0.12, 34}, {0.06, 48}, {0.06, 62}, {2.9, 310}, {23, 3300}, {6, 6700}},
+	"headers":   {{0.01, 54}, {0.01, 83}, {0.01, 110}, {0.01, 110}, {1.3, 260}, {1.4, 3200}, {1.5, 6500}},
+	"recover":   {{0.03, 200}, {0.05, 150}, {0.06, 170}, {0.06, 600}, {1.6, 7900}, {41, 110000}, {24, 45000}},
+	"scrub":     {{0.02, 12}, {0.02, 17}, {0.03, 21}, {0.02, 19}, {0.71, 510}, {38, 4500}, {7.5, 8000}},
+	"compact":   {{0.05, 150}, {0.07, 240}, {0.07, 330}, {0.07, 320}, {2.7, 6600}, {28, 1800000}, {25, 1000000}},
 }
 
 // costSteps run in order on one log, which the first step fills.
