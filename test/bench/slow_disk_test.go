@@ -22,9 +22,11 @@ import (
 
 const (
 	readDelay      = 20 * time.Millisecond
+	fetchReadDelay = 40 * time.Millisecond
 	startReadDelay = 5 * time.Millisecond
 	firstLookUps   = 5 // each needs its own partition, which the scrub has to read
 	laterLookUps   = 25
+	coldFetches    = 6
 
 	kafkaColumn    = "Kafka"
 	migratedColumn = "Tidemark, fresh from Kafka"
@@ -44,6 +46,8 @@ var slowDiskRows = []slowRow{
 	{"bursty-later", "KB read", diskKB},
 	{"partitions", "Lookup in 200 partitions, 20 ms per read: s", elapsed},
 	{"partitions", "Disk reads", diskReads},
+	{"committed", "`read_committed` fetch from 96 partitions, 40 ms per read: s", elapsed},
+	{"committed", "Disk reads", diskReads},
 	{"replay-one", "Replay of 100 MB from one partition, 20 ms per read: s", elapsed},
 	{"replay-one", "Disk reads", diskReads},
 	{"replay-one", "Quiet producers: p99, ms", p99},
@@ -120,6 +124,7 @@ func (s *slowDisk) writeLogs(kafka contender) {
 		{"steady", large, 1025 << 20, firstLookUps, []string{"steady-first", "steady-later"}},
 		{"bursty", bursty, 1025 << 20, firstLookUps, []string{"bursty-first", "bursty-later"}},
 		{"partitions", shape{records: fourKiB}, 1 << 20, 200, []string{"partitions"}},
+		{"committed", shape{records: fourKiB, aborts: shortAborts}, 1 << 20, 96, []string{"committed"}},
 		{"replay-one", shape{records: sixteenKiB}, 100e6, 1, []string{"replay-one"}},
 		{"replay-many", shape{records: sixteenKiB}, 100e6 / 32, 32, []string{"replay-many", "older-data"}},
 	} {
@@ -207,6 +212,11 @@ func (s *slowDisk) measureAll(column string, c contender, warm time.Duration) {
 		s.evict("partitions")
 		return s.cost(readDelay, func() { s.lookUp(s.logs["partitions"], .5) })
 	})
+	fetches := coldFetches
+	if column == kafkaColumn {
+		fetches = 1 // it always reads one partition after the other
+	}
+	s.sample("committed", fetches, func(i int) figures { return s.fetchCommitted(s.logs["committed"], i) })
 	for _, name := range []string{"replay-one", "replay-many"} {
 		s.sample(name, 1, func(int) figures { return s.replay(s.logs[name]) })
 	}
@@ -304,6 +314,23 @@ func (s *slowDisk) coldLookUp(t coldTopic, partition int32, i int) figures {
 		s.check(err)
 		s.expect(t, []int64{offset}, t.log.answer(at))
 	})
+}
+
+// fetchCommitted measures one fetch, which must return records of every partition.
+func (s *slowDisk) fetchCommitted(t coldTopic, i int) figures {
+	offset := int64(evenFraction(i) * float64(t.log.end))
+	c := newConsumer(t.topic, 0, slices.Repeat([]int64{offset}, int(t.partitions)))
+	c.request.IsolationLevel = 1
+	for p := range t.partitions {
+		c.request.Topics[0].Partitions[p].PartitionMaxBytes = 64 << 10
+	}
+	s.awaitIdle()
+	s.evict(t.topic)
+	f := s.cost(fetchReadDelay, func() { s.check(c.poll(s.wire)) })
+	if slices.Contains(c.positions, offset) {
+		s.b.Fatalf("%s: a fetch at offset %d reached only %v", s.column, offset, c.positions)
+	}
+	return f
 }
 
 func (s *slowDisk) replay(t coldTopic) figures {
