@@ -41,7 +41,9 @@ type Scrubber struct {
 	check      *segment.Recheck   // in progress; may be nil
 	cold       segment.ColdPages  // of the segment in progress
 	unreadable []*segment.Segment // skipped after an I/O error
-	postponed  []*segment.Segment // skipped until the next pass, because space or descriptors were short
+	// from is the lowest base offset that the pass has yet to visit. A pass that went back to segments that are due
+	// again might never end.
+	from int64
 }
 
 // openCostBytes is what opening a segment counts toward the budget of a step.
@@ -51,7 +53,7 @@ const openCostBytes = 32 << 10
 // have a seal that is too old.
 //
 // It stops after about budget bytes and returns the bytes read, including a fixed cost for each segment. done means
-// that nothing is left. The error is logview.ErrClosed or an I/O error, after which the segment is skipped.
+// that the pass has ended. The error is logview.ErrClosed or an I/O error, after which the segment is skipped.
 func (c *Scrubber) Step(log Log, budget int64, o Options) (read int64, done bool, err error) {
 	view, err := log.Snapshot(logview.None)
 	if err != nil {
@@ -60,10 +62,11 @@ func (c *Scrubber) Step(log Log, budget int64, o Options) (read int64, done bool
 	}
 	c.unreadable = slices.DeleteFunc(c.unreadable, func(s *segment.Segment) bool { return view.Index(s) < 0 })
 	for _, s := range view.Inactive() {
-		if s.HasHoles() || s.Scrubbed() && !o.rereadDue(log, s) ||
-			slices.Contains(c.unreadable, s) || slices.Contains(c.postponed, s) {
+		if s.BaseOffset() < c.from || s.HasHoles() || s.Scrubbed() && !o.rereadDue(log, s) ||
+			slices.Contains(c.unreadable, s) {
 			continue
 		}
+		c.from = s.BaseOffset()
 		whole := false
 		err := log.WithSegment(s, func(held *logview.Snapshot, i int) error {
 			if s == held.Active() {
@@ -81,6 +84,7 @@ func (c *Scrubber) Step(log Log, budget int64, o Options) (read int64, done bool
 			read += n + openCostBytes
 			if whole = finished && err == nil; whole {
 				checkProducerSnapshot(log, held, i+1)
+				c.from++
 			}
 			return err
 		})
@@ -102,7 +106,7 @@ func (c *Scrubber) abandon(s *segment.Segment, err error) error {
 	case errors.Is(err, logview.ErrChanged):
 		return nil
 	case segment.IsUnstored(err) || vfs.IsFull(err) || vfs.NoDescriptor(err):
-		c.postponed = append(c.postponed, s)
+		c.from = s.BaseOffset() + 1 // the next pass tries again
 	default:
 		c.unreadable = append(c.unreadable, s)
 	}

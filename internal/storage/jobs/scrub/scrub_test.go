@@ -68,6 +68,21 @@ func TestCheckOutlastsChangesToOtherSegments(t *testing.T) {
 	}
 }
 
+func TestPassEndsAlthoughItTakesLongerThanTheInterval(t *testing.T) {
+	l, o := agedLog(t)
+	var c scrub.Scrubber
+	for pass := int64(1); pass <= 2; pass++ {
+		done, err := false, error(nil)
+		for step := 0; step < 20 && !done && err == nil; step++ {
+			_, done, err = c.Step(l, 1, o)
+			l.NowMs += o.RereadAfter.Milliseconds()
+		}
+		if !done || err != nil || o.Reread.Load() != 2*pass {
+			t.Fatalf("pass %d: done %t, error %v, %d segments read", pass, done, err, o.Reread.Load())
+		}
+	}
+}
+
 func TestSegmentIsCheckedAgainAfterAFullDisk(t *testing.T) {
 	l, o := agedLog(t)
 	var c scrub.Scrubber
