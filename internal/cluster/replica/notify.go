@@ -16,6 +16,7 @@ func (n *Notifications) add(p *Partition, moved bool) {
 		p.changed(moved)
 		return
 	}
+	before := p.changes.Load()
 	for _, w := range p.recordChange(make([]anyWatcher, 0, typicalWatchers), moved) {
 		// The fetch's session entry is dirty now, so the change of another request would not find the fetch. That request
 		// must not depend on this one, which may block on its next partition.
@@ -23,6 +24,9 @@ func (n *Notifications) add(p *Partition, moved bool) {
 			p.watch(op)
 		}
 		n.pending = append(n.pending, wakeUp{p, w})
+	}
+	if p.changes.Load() != before+1 { // another change may have come before the watch
+		n.Send()
 	}
 }
 
