@@ -17,7 +17,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// crcReset returns a CRC-32C to its initial value if it follows any data and that data's little-endian checksum.
+// crcReset resets a CRC-32C to its initial value if it follows any data and that data's little-endian checksum.
 var crcReset = [coveredAt - crc32.Size]byte{13: 0x42, 0x38, 0x0d, 0x41}
 
 // validChecksums reports whether adjacent magic-2 batches, which begin at the given positions and end with buf, all
@@ -25,7 +25,8 @@ var crcReset = [coveredAt - crc32.Size]byte{13: 0x42, 0x38, 0x0d, 0x41}
 //
 // The processor computes one long CRC three times as fast as many short ones. So the bytes between two covered ranges
 // are replaced with the first range's stored checksum and crcReset. After a valid batch, the CRC then starts anew. An
-// invalid one leaves a difference, which no valid batch can remove.
+// invalid one leaves a difference, which no valid batch can remove. Several differences cancel as rarely as a single
+// CRC misses random corruption: once in 2³² cases.
 func validChecksums(buf []byte, starts []int) bool {
 	var saved [maxJoined][coveredAt]byte
 	var stored uint32 // the checksum of no data

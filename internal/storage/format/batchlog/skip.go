@@ -10,8 +10,8 @@ import (
 // times faster than Next, because it decodes no headers. It reports whether one of them is transactional, and returns
 // only I/O errors. Afterwards, Header describes the last good batch, which can no longer be loaded or rejected.
 //
-// It leaves to Next every batch that is invalid, lies shortly before an invalid one, or reaches the position upTo or
-// the offset limit. It also leaves the first and the last batch of each leader epoch, so that the caller can compare
+// It leaves to Next every batch that is invalid, is verified together with an invalid one, or reaches the position upTo
+// or the offset limit. It also leaves the first and the last batch of each leader epoch, so that the caller can compare
 // them with its epoch cache.
 func (r *Reader) SkipValid(upTo, limit int64) (transactional bool, err error) {
 	if r.err != nil || r.sc.End() >= upTo {
