@@ -260,10 +260,11 @@ func (c *conn) waitForRoom(limit int) error {
 }
 
 // waitForTurn waits for the earlier responses when the API key changes. Kafka handles one request at a time, so a
-// client may expect that an OffsetFetch sees the OffsetCommit before it, for example. Nothing depends on a Fetch.
+// client may expect that an OffsetFetch sees the OffsetCommit before it, or that a ListOffsets returns no less than the
+// high watermark of the Fetch before it. A Produce does not depend on a Fetch, and would hold its memory meanwhile.
 func (c *conn) waitForTurn(key int16) error {
-	last := c.lastKey
-	if c.lastKey = key; key == last || kmsg.Key(last) == kmsg.Fetch || !c.waiting() {
+	overlaps := key == c.lastKey || kmsg.Key(c.lastKey) == kmsg.Fetch && kmsg.Key(key) == kmsg.Produce
+	if c.lastKey = key; overlaps || !c.waiting() {
 		return nil
 	}
 	return c.waitForRoom(1)

@@ -22,6 +22,8 @@ func TestWhichRequestsOverlap(t *testing.T) {
 		{kmsg.Produce, kmsg.EndTxn, false, 1},
 		{kmsg.OffsetCommit, kmsg.OffsetFetch, false, 1},
 		{kmsg.Fetch, kmsg.Produce, false, 2},
+		{kmsg.Fetch, kmsg.ListOffsets, false, 1},
+		{kmsg.Fetch, kmsg.Metadata, false, 1},
 	} {
 		simnet.Run(t, func(t *testing.T, nw *simnet.Network) {
 			replies := make(chan func(protocol.Response), 2)
