@@ -16,19 +16,24 @@ import (
 // Lock takes the kind of lock that the Java virtual machine takes (a POSIX
 // record lock over the whole file), so that Kafka and Tidemark keep each other
 // out of a log directory.
-func OS() FS { return osFS{} }
+//
+// On macOS, a sync also flushes the drive's cache, except in a binary that "go test" has built.
+func OS() FS { return osFS{mode: defaultSyncMode()} }
 
-type osFS struct{}
+// Unsynced is like [OS], but its syncs do nothing. It is for temporary files, which need not survive a power loss.
+func Unsynced() FS { return osFS{mode: syncNone} }
 
-func (osFS) Open(name string) (File, error) { return osFS{}.OpenFile(name, os.O_RDONLY, 0) }
+type osFS struct{ mode syncMode }
+
+func (o osFS) Open(name string) (File, error) { return o.OpenFile(name, os.O_RDONLY, 0) }
 
 // OpenFile bypasses os.OpenFile, which spends five system calls on setting up polling that disk files do not need.
-func (osFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
+func (o osFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 	fd, err := openOS(name, flag, perm)
 	if err != nil {
 		return nil, err
 	}
-	return osFile{os.NewFile(uintptr(fd), name)}, nil
+	return osFile{File: os.NewFile(uintptr(fd), name), mode: o.mode}, nil
 }
 
 func openOS(name string, flag int, perm fs.FileMode) (fd int, err error) {
@@ -157,19 +162,24 @@ func (osFS) Remove(name string) error                     { return os.Remove(nam
 func (osFS) RemoveAll(name string) error                  { return os.RemoveAll(name) }
 func (osFS) Rename(oldName, newName string) error         { return os.Rename(oldName, newName) }
 
-func (osFS) SyncDir(name string) error {
+func (o osFS) SyncDir(name string) error {
 	d, err := openDir(name)
 	if err != nil {
 		return err
 	}
-	return errors.Join(d.Sync(), d.Close())
+	return errors.Join(o.mode.sync(d), d.Close())
 }
 
 func (osFS) Chtimes(name string, mtime time.Time) error {
 	return os.Chtimes(name, time.Time{}, mtime)
 }
 
-type osFile struct{ *os.File }
+type osFile struct {
+	*os.File
+	mode syncMode
+}
+
+func (f osFile) Sync() error { return f.mode.sync(f.File) }
 
 // Fd shadows os.File.Fd to match the signature of [File].
 func (f osFile) Fd() (uintptr, bool) { return f.File.Fd(), true }

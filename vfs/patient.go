@@ -68,8 +68,18 @@ func (p *retryFS) Locked(name string) (l *LockedError, err error) {
 
 func (p *retryFS) OpenWhole(dir string) (w Whole, err error) {
 	err = p.do(func() error { w, err = OpenWhole(p.FS, dir); return err })
-	return w, err
+	if w == nil || err != nil {
+		return nil, err
+	}
+	return &retryWhole{Whole: w, fs: p}, nil
 }
+
+type retryWhole struct {
+	Whole
+	fs *retryFS
+}
+
+func (w *retryWhole) Sync() error { return w.fs.do(w.Whole.Sync) }
 
 func (p *retryFS) FreeBytes(dir string) (n int64, known bool, err error) { return FreeBytes(p.FS, dir) }
 

@@ -3,8 +3,6 @@ package vfs
 import (
 	"errors"
 	"io"
-	"io/fs"
-	"path/filepath"
 	"sync"
 	"syscall"
 )
@@ -15,6 +13,9 @@ type Whole interface {
 	// depends on the amount of dirty data, including that of other programs, and not on the number of files. It also
 	// returns the write-back errors of files below the directory for which it was opened. After an error, every later
 	// call fails too.
+	//
+	// On macOS, it covers only the files below that directory, and its cost grows with their number. It can also fail
+	// for lack of a descriptor (see [NoDescriptor]), in which case it may be tried again.
 	Sync() error
 	io.Closer
 }
@@ -32,11 +33,10 @@ func OpenWhole(fsys FS, dir string) (Whole, error) {
 
 // OpenWhole implements [OpenWhole].
 func (o osFS) OpenWhole(dir string) (Whole, error) {
-	whole, err := openWhole(dir)
-	if whole == nil || err != nil {
-		return nil, err
+	if o.mode == syncNone {
+		return nil, nil
 	}
-	return &dirWhole{Whole: whole, fs: o, dir: dir}, nil
+	return o.openWhole(dir)
 }
 
 // dirWhole ignores the errors that syncfs reports for files outside a directory.
@@ -59,37 +59,13 @@ func (w *dirWhole) Sync() error {
 	if err := w.Whole.Sync(); errors.Is(err, syscall.EBADF) {
 		w.err = err
 	} else if err != nil {
-		if own := syncTree(w.fs, w.dir); own != nil {
+		if own := syncTree(w.fs, w.dir); NoDescriptor(own) {
+			w.err = err // the error is final, so it must not look like one that may be retried
+		} else if own != nil {
 			w.err = errors.Join(err, own)
 		}
 	}
 	return w.err
-}
-
-// syncTree syncs a directory and everything below it, except for what this process cannot have written.
-func syncTree(fsys FS, dir string) error {
-	err := EachEntry(fsys, dir, func(e fs.DirEntry) error {
-		name := filepath.Join(dir, e.Name())
-		info, err := fsys.Stat(name)
-		switch {
-		case err != nil:
-		case info.IsDir():
-			err = syncTree(fsys, name)
-		case info.Mode().IsRegular() && filepath.Ext(name) != ".lock": // closing a file would release its lock
-			var f File
-			if f, err = fsys.Open(name); err == nil {
-				err = errors.Join(f.Sync(), f.Close())
-			}
-		}
-		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
-			return nil
-		}
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	return fsys.SyncDir(dir)
 }
 
 // OpenWhole returns a Whole for all of m. If the directory does not exist, it reports the errors of all files.

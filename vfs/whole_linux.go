@@ -14,7 +14,7 @@ import (
 var syncfsTypes = []int64{unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.TMPFS_MAGIC}
 
 // openWhole returns nil on kernels before 5.8, because their syncfs does not report errors.
-func openWhole(dir string) (Whole, error) {
+func (o osFS) openWhole(dir string) (Whole, error) {
 	var stat unix.Statfs_t
 	if err := unix.Statfs(dir, &stat); err != nil {
 		return nil, &fs.PathError{Op: "statfs", Path: dir, Err: err}
@@ -27,7 +27,7 @@ func openWhole(dir string) (Whole, error) {
 	if err != nil {
 		return nil, err
 	}
-	return osWhole{f}, nil
+	return &dirWhole{Whole: osWhole{f}, fs: o, dir: dir}, nil
 }
 
 type osWhole struct{ *os.File }

@@ -2,5 +2,5 @@
 
 package vfs
 
-// openWhole returns nil, because these systems have no known equivalent of syncfs.
-func openWhole(string) (Whole, error) { return nil, nil }
+// openWhole syncs file by file, because these systems have no equivalent of syncfs.
+func (o osFS) openWhole(dir string) (Whole, error) { return o.openTreeWhole(dir) }

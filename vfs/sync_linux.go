@@ -1,0 +1,3 @@
+package vfs
+
+func defaultSyncMode() syncMode { return syncDurable }
