@@ -11,12 +11,43 @@ import (
 )
 
 // System is the network of the operating system.
-var System Network = system{}
+var System Network = newSystem()
 
-type system struct{}
+type system struct {
+	// localAddresses is for [checkOverlap]. It is nil if the kernel does that check.
+	localAddresses func() []netip.Addr
+}
 
-func (system) Listen(ctx context.Context, address string) (net.Listener, error) {
-	return new(net.ListenConfig).Listen(ctx, "tcp", address)
+func newSystem() *system {
+	if allowsOverlap {
+		return &system{localAddresses: localAddresses}
+	}
+	return &system{}
+}
+
+func (s system) Listen(ctx context.Context, address string) (net.Listener, error) {
+	config := net.ListenConfig{Control: func(network, address string, _ syscall.RawConn) error {
+		return s.checkUnused(ctx, network, address)
+	}}
+	return config.Listen(ctx, "tcp", address)
+}
+
+// checkUnused takes the arguments of [net.ListenConfig.Control].
+func (s system) checkUnused(ctx context.Context, network, address string) error {
+	at, ok := bindAddress(network, address)
+	if !ok || s.localAddresses == nil {
+		return nil
+	}
+	return checkOverlap(ctx, at, s.localAddresses())
+}
+
+// bindAddress parses the arguments of [net.ListenConfig.Control].
+func bindAddress(network, address string) (netip.AddrPort, bool) {
+	if strings.HasPrefix(address, ":") {
+		address = map[string]string{"tcp4": "0.0.0.0", "tcp6": "[::]"}[network] + address
+	}
+	at, err := netip.ParseAddrPort(address)
+	return at, err == nil
 }
 
 func (system) Duplicate(l net.Listener) (net.Listener, error) {
@@ -40,8 +71,13 @@ func (system) LookupIP(ctx context.Context, host string) ([]netip.Addr, error) {
 	return found, err
 }
 
-func (system) Probe(ctx context.Context, address string) error {
-	probe := net.ListenConfig{Control: bindOnly}
+func (s system) Probe(ctx context.Context, address string) error {
+	probe := net.ListenConfig{Control: func(network, address string, socket syscall.RawConn) error {
+		if err := s.checkUnused(ctx, network, address); err != nil {
+			return err
+		}
+		return bindOnly(network, address, socket)
+	}}
 	if _, err := probe.Listen(ctx, "tcp", address); !errors.Is(err, errProbed) {
 		return err
 	}
@@ -53,17 +89,15 @@ var errProbed = errors.New("the probe succeeded")
 // bindOnly binds a socket and then fails, so that it never listens. Scripts assume that an open port means a ready
 // broker.
 func bindOnly(network, address string, socket syscall.RawConn) error {
-	if strings.HasPrefix(address, ":") {
-		address = map[string]string{"tcp4": "0.0.0.0", "tcp6": "[::]"}[network] + address
-	}
-	at, err := netip.ParseAddrPort(address)
-	if err != nil || at.Addr().Zone() != "" {
+	at, ok := bindAddress(network, address)
+	if !ok || at.Addr().Zone() != "" {
 		return errProbed
 	}
 	var to syscall.Sockaddr = &syscall.SockaddrInet6{Port: int(at.Port()), Addr: at.Addr().As16()}
 	if network == "tcp4" {
 		to = &syscall.SockaddrInet4{Port: int(at.Port()), Addr: at.Addr().As4()}
 	}
+	var err error
 	if socket.Control(func(fd uintptr) { err = syscall.Bind(int(fd), to) }) != nil || err == nil {
 		return errProbed
 	}

@@ -85,7 +85,7 @@ func newConn(s *Server, l *Listener, nc net.Conn, remote netip.AddrPort) *conn {
 		wakeWriter: await.NewSignal(), wakeReader: await.NewSignal(), resumed: make(chan func()),
 	}
 	c.info.ID, c.info.Listener, c.info.Remote = s.nextID.Add(1), l.Name, remote
-	c.info.Local, c.info.SecurityProtocol = addrPort(nc.LocalAddr()), l.securityProtocol()
+	c.info.Local, c.info.SecurityProtocol = l.reported(nc.LocalAddr()), l.securityProtocol()
 	c.used.Store(s.opts.Now().UnixNano())
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	raw := rawConn(nc)

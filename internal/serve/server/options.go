@@ -6,10 +6,12 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"net/netip"
 	"time"
 
 	"tidemark/internal/base/await"
 	"tidemark/internal/base/memlimit"
+	"tidemark/internal/base/network"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/quota"
 )
@@ -24,6 +26,17 @@ type Listener struct {
 	TLS Handshake
 	// SASL, if set, requires clients to authenticate.
 	SASL *SASLOptions
+	// ReportIPv4 is set for the socket on ::1 that accompanies one on 127.0.0.1. Its connections count as those of
+	// 127.0.0.1, so that the ACLs, quotas and limits for that address apply to them.
+	ReportIPv4 bool
+}
+
+// reported returns an address of a connection as handlers, limits and logs see it.
+func (l *Listener) reported(a net.Addr) netip.AddrPort {
+	if l.ReportIPv4 {
+		return network.AsIPv4Loopback(addrPort(a))
+	}
+	return addrPort(a)
 }
 
 // securityProtocol returns the value of security.protocol that the listener's clients need.

@@ -106,7 +106,7 @@ func (s *Server) pause(listener string, delay time.Duration, err error) time.Dur
 
 // startConn starts a connection as soon as the limits allow it.
 func (s *Server) startConn(l *Listener, nc net.Conn) {
-	remote := addrPort(nc.RemoteAddr())
+	remote := l.reported(nc.RemoteAddr())
 	if wait := s.limits.arrive(l.Name); wait > 0 {
 		s.opts.Metrics.ConnectionDelayed(l.Name, wait)
 		s.opts.Sleep(s.stopping, wait)

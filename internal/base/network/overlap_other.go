@@ -1,0 +1,6 @@
+//go:build !linux
+
+package network
+
+// allowsOverlap is whether the kernel lets listeners with overlapping addresses share a port.
+const allowsOverlap = true
