@@ -5,30 +5,7 @@ import (
 	"io"
 	"slices"
 	"sort"
-
-	"golang.org/x/sys/unix"
-
-	"tidemark/vfs"
 )
-
-// DataEnd returns the position of the hole at the end of a preallocated file, without reading it. It returns size if
-// there is none, or if the file system cannot tell. If there is one, it disables read-ahead for f, which would fill the
-// page cache with zeros.
-func DataEnd(f vfs.File, size int64) (end int64) {
-	fd, ok := f.Fd()
-	for ok && end < size {
-		data, err := unix.Seek(int(fd), end, unix.SEEK_DATA)
-		if errors.Is(err, unix.ENXIO) {
-			DisableReadAhead(f)
-			return end
-		}
-		if err == nil {
-			end, err = unix.Seek(int(fd), data, unix.SEEK_HOLE)
-		}
-		ok = err == nil && end > data
-	}
-	return size
-}
 
 // CountEntries returns the number of entries before the padding of an index, given its [DataEnd]. It uses a binary
 // search, because the padding of a copied file may not be a hole. Unlike [OpenIndex], it may therefore stop at zeros in

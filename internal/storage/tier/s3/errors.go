@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -23,13 +24,21 @@ func (s *store) classifyConnection(err error) (retriable bool, _ error) {
 	}
 	text := err.Error()
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return false, fmt.Errorf("%s: %s; set SSL_CERT_FILE to the certificate of its CA, or correct "+
-			"storage.s3.endpoint.url or storage.s3.path.style.access.enabled", s.endpoint, text)
+		return false, fmt.Errorf("%s: %s; %s, or correct storage.s3.endpoint.url or "+
+			"storage.s3.path.style.access.enabled", s.endpoint, text, trustAdvice(runtime.GOOS))
 	}
 	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
 		return false, fmt.Errorf("%s does not support TLS: use http:// in storage.s3.endpoint.url", s.endpoint)
 	}
 	return true, fmt.Errorf("%s: %s; check the object storage and storage.s3.endpoint.url", s.endpoint, text)
+}
+
+// trustAdvice says how to trust a CA on an operating system. On macOS, Go ignores SSL_CERT_FILE.
+func trustAdvice(system string) string {
+	if system == "darwin" {
+		return "add the certificate of its CA to the keychain and trust it"
+	}
+	return "set SSL_CERT_FILE to the certificate of its CA"
 }
 
 var errPastEnd = errors.New("the object ends before the range")

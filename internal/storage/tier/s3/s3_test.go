@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -265,6 +266,14 @@ func TestRegionIsLearnedUnlessItIsSet(t *testing.T) {
 	}
 }
 
+func TestTrustAdviceFitsTheSystem(t *testing.T) {
+	for system, want := range map[string]string{"linux": "SSL_CERT_FILE", "darwin": "keychain"} {
+		if got := trustAdvice(system); !strings.Contains(got, want) {
+			t.Errorf("%s: got %q", system, got)
+		}
+	}
+}
+
 func TestTLS(t *testing.T) {
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusNoContent)
@@ -276,7 +285,7 @@ func TestTLS(t *testing.T) {
 	settings.Endpoint = strings.Replace(settings.Endpoint, "http:", "https:", 1)
 	mentions(t, open(t, settings).Delete(t.Context(), "a"), "does not support TLS")
 	settings.Endpoint = server.URL
-	mentions(t, open(t, settings).Delete(t.Context(), "a"), "SSL_CERT_FILE")
+	mentions(t, open(t, settings).Delete(t.Context(), "a"), trustAdvice(runtime.GOOS))
 	settings.SkipCertificateCheck = true
 	must.Succeed(t, open(t, settings).Delete(t.Context(), "a"))
 }
