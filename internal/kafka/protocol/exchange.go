@@ -115,6 +115,9 @@ type Conn struct {
 	SecurityProtocol string // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
 	Local, Remote    netip.AddrPort
 
+	// FromNode is set once a request has shown that the client is another node. Its requests then do not wait for those
+	// of other connections.
+	FromNode atomic.Bool
 	// FetchEmptied is set if a quota emptied the last Fetch response.
 	FetchEmptied atomic.Bool
 	// RejectedBatches holds the last batch of each producer and partition, if it got a retriable error. It may be used

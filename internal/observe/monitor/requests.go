@@ -23,7 +23,7 @@ var (
 		"Time of requests by phase: local, remote, response_queue, response_send, throttle. Kafka: LocalTimeMs, "+
 			"RemoteTimeMs, ResponseQueueTimeMs, ResponseSendTimeMs, ThrottleTimeMs.", "api", "phase")
 	requestQueueTime = ofRequests.counter("tidemark_request_queue_seconds_total",
-		"Time that requests waited for memory, the only queue before a handler. Kafka: RequestQueueTimeMs.")
+		"Time that requests and TLS handshakes waited for memory or for CPU time. Kafka: RequestQueueTimeMs.")
 	requestBytes = ofRequests.counter("tidemark_request_bytes_total",
 		"Bytes of all requests.")
 	apiRequestBytes = ofRequests.counter("tidemark_api_request_bytes_total",

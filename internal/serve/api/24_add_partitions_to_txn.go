@@ -76,11 +76,12 @@ func (a *API) addPartitionsToTxn(c *call, request *kmsg.AddPartitionsToTxnReques
 		})
 		return
 	}
-	if c.fromNode = a.allowed(c, auth.ClusterAction, auth.Cluster); !c.fromNode {
+	if !a.allowed(c, auth.ClusterAction, auth.Cluster) {
 		response.ErrorCode = a.reportError(c, kerr.ClusterAuthorizationFailed)
 		done(response)
 		return
 	}
+	c.markFromNode()
 	a.addAll(c, request, response, done)
 }
 

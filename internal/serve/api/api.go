@@ -172,6 +172,12 @@ func (c *call) reply(r protocol.Response) {
 	c.send(r)
 }
 
+// markFromNode records that the sender is authorized as a broker.
+func (c *call) markFromNode() {
+	c.fromNode = true
+	c.request.Conn.FromNode.Store(true)
+}
+
 // beginWait records the start of a wait, and endWait records its end.
 func (c *call) beginWait(now time.Time) { c.waitsSince = now }
 func (c *call) endWait(now time.Time)   { c.waited += now.Sub(c.waitsSince) }

@@ -62,7 +62,9 @@ type stateTopic struct {
 // serveState runs all parts of a request. A share partition that is listed twice gets the response of the last part.
 func (a *API) serveState(c *call, r *stateRequest, done func([]stateTopic)) {
 	allowed := a.allowed(c, auth.ClusterAction, auth.Cluster)
-	c.fromNode = allowed
+	if allowed {
+		c.markFromNode()
+	}
 	if allowed && (r.hasEmptyTopic || r.group == "") {
 		r.parts = nil
 	}

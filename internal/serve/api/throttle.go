@@ -52,7 +52,10 @@ func beforeLogin(r *protocol.Request) bool {
 }
 
 // exempt exempts a request from all quotas, once its sender is authorized as a broker.
-func (c *call) exempt() { c.meter, c.fromNode = nil, true }
+func (c *call) exempt() {
+	c.meter = nil
+	c.markFromNode()
+}
 
 func (m *quotaMeter) limiter(kind quota.Kind) quota.Limiter { return m.quotas.Limiter(kind, m.client) }
 

@@ -50,7 +50,8 @@ type conn struct {
 	session        *sasl.Session // nil without SASL
 	rejected       bool          // a failed authentication was reported
 	loginTimer     *time.Timer   // nil unless a TLS handshake or authentication is in progress
-	sliceEnd       time.Time     // see yieldIfBusy
+	turn           turn          // see admitRequest
+	queued         queuedRequest // a field, so that admitRequest need not allocate it
 	hostDue        time.Time     // see noteHost
 	usesController bool          // see checkControllerClient
 	lastKey        int16         // API key of the last request
@@ -210,9 +211,14 @@ func (c *conn) read() (CloseReason, error) {
 		default:
 			return c.readReason(err), err
 		}
+		if !c.admitRequest(buf.b) {
+			buf.free()
+			return ClientClosed, errClientLeft
+		}
 		if reason, err := receive(buf); err != nil {
 			return reason, err
 		}
+		c.turn.lastUsed = c.srv.opts.Now()
 	}
 }
 

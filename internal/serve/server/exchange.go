@@ -43,8 +43,14 @@ func (x *exchange) Resume(work func()) {
 	select {
 	case x.conn.resumed <- work:
 	default:
-		go work()
+		go x.conn.resume(work)
 	}
+}
+
+// resume runs the work of a delayed request. One append can end the waits of thousands of fetches at once.
+func (c *conn) resume(work func()) {
+	c.admitContinuation()
+	work()
 }
 
 // abandon releases the memory reservations of a request that will not be answered. Its buffer is left to the garbage
@@ -138,7 +144,7 @@ func (c *conn) take(into []*exchange) []*exchange {
 		select {
 		case <-c.wakeWriter:
 		case work := <-c.resumed:
-			work()
+			c.resume(work)
 		}
 		c.wakeups.Add(1)
 	}

@@ -2,6 +2,8 @@ package server
 
 import (
 	"context"
+	"crypto/tls"
+	"net"
 	"runtime"
 	"slices"
 	"sync/atomic"
@@ -9,6 +11,7 @@ import (
 	"time"
 
 	"tidemark/internal/kafka/protocol"
+	"tidemark/test/harness/eventually"
 )
 
 // A quiet client's request arrives while another connection has a backlog, and there is only one thread. On the
@@ -55,33 +58,180 @@ func requestsBeforeQuietOne(t *testing.T) int64 {
 	return handledBeforeQuiet.Load() - arrivesAt
 }
 
-func TestTimeSliceStaysShortAfterOnePause(t *testing.T) {
-	q := newYieldQueue()
-	defer q.close()
-	var now time.Time
-	for _, delay := range []time.Duration{0, time.Second, 0, time.Second} {
-		for range cap(q) { // a pause delays every slot
-			end := q.yield(func() time.Time { now = now.Add(delay); return now })
-			if got := end.Sub(now); got != minTimeSlice {
-				t.Errorf("after a poll delay of %v, the time slice is %v, want %v", delay, got, minTimeSlice)
-			}
-		}
+// Many clients send a long request at the same moment, and then another node sends one on the same listener.
+func TestNodeOvertakesManyClients(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	waits := make([]int64, 7) // the operating system can delay a thread in any single round
+	for i := range waits {
+		waits[i] = requestsBeforeNodes(t)
+	}
+	if slices.Sort(waits); waits[len(waits)/2] > 3 {
+		t.Errorf("the node waited for this many requests of clients: %v", waits)
 	}
 }
 
-func TestTimeSliceGrowsWhenPollsAreLate(t *testing.T) {
-	q := newYieldQueue()
-	defer q.close()
-	for delay, want := range map[time.Duration]time.Duration{
-		0: minTimeSlice, 10 * time.Millisecond: 5 * time.Millisecond, time.Minute: maxTimeSlice,
-	} {
-		var now time.Time
-		var end time.Time
-		for range cap(q) + 1 { // the first slot waits twice
-			end = q.yield(func() time.Time { now = now.Add(delay); return now })
+func requestsBeforeNodes(t *testing.T) int64 {
+	const clients, arrivesAt = 60, 5
+	var handled, handledBeforeNode atomic.Int64
+	var node atomic.Pointer[client]
+	epoch := time.Now()
+	s := start(t, func(ctx context.Context, r *protocol.Request, reply func(protocol.Response)) {
+		switch string(r.Body) {
+		case "node":
+			r.Conn.FromNode.Store(true)
+			handledBeforeNode.Store(handled.Load())
+		case "long":
+			if handled.Add(1) == arrivesAt {
+				node.Load().send(request(2, []byte("node")...))
+			}
 		}
-		if got := end.Sub(now); got != want {
-			t.Errorf("after a poll delay of %v, the time slice is %v, want %v", delay, got, want)
-		}
+		echo(ctx, r, reply)
+	}, func(o *Options) {
+		o.Now = func() time.Time { return epoch.Add(time.Duration(handled.Load()) * 2 * maxTimeSlice) }
+	})
+	node.Store(s.dial(t))
+	node.Load().expect(1, "node")
+	all := make([]*client, clients)
+	for i := range all {
+		all[i] = s.dial(t)
+		all[i].expect(1, "hello")
 	}
+
+	for _, c := range all {
+		c.send(request(2, []byte("long")...))
+	}
+	for _, c := range all {
+		c.receive()
+	}
+	node.Load().receive()
+	return handledBeforeNode.Load() - arrivesAt
+}
+
+// queuesOf returns the queues of the listener that was added as number i.
+func (s *harness) queuesOf(t *testing.T, i int) (queues *listenerQueues) {
+	eventually.True(t, "the listener", func() bool {
+		s.Server.mu.Lock()
+		defer s.Server.mu.Unlock()
+		if len(s.queues) > i {
+			queues = s.queues[i]
+		}
+		return queues != nil
+	})
+	return queues
+}
+
+// movableClock follows the wall clock, and can be moved ahead of it.
+type movableClock struct{ ahead atomic.Int64 }
+
+func (c *movableClock) now() time.Time { return time.Now().Add(time.Duration(c.ahead.Load())) }
+
+func TestLongQueueDelaysOnlyItsOwnWork(t *testing.T) {
+	s := start(t, echo, nil)
+	small, large := s.dial(t), s.dial(t)
+	heavyQueue := s.queuesOf(t, 0).requests[heavy]
+	release := hold(heavyQueue)
+
+	large.send(request(1, make([]byte, largeRequest)...))
+	awaitWaiters(t, heavyQueue, 1)
+	small.expect(1, "small")
+	release()
+	large.receive()
+}
+
+func TestRequestOfClientThatHasLeft(t *testing.T) {
+	withAcks := func(acks byte) []byte {
+		body := produceBody(10)
+		body[2], body[3] = 0, acks
+		return requestOf(0, 8, 1, body...)
+	}
+	for _, test := range []struct {
+		name    string
+		request []byte
+		waited  time.Duration
+		handled int64
+	}{
+		{"is dropped after a long wait", request(1), dropAfter, 0},
+		{"is dropped with acks=1", withAcks(1), dropAfter, 0},
+		{"is handled with acks=0", withAcks(0), dropAfter, 1},
+		{"is handled after a short wait", request(1), -testTimeout, 1},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			var clock movableClock
+			var handled atomic.Int64
+			s := start(t, func(ctx context.Context, r *protocol.Request, reply func(protocol.Response)) {
+				handled.Add(1)
+				echo(ctx, r, reply)
+			}, func(o *Options) { o.Now = clock.now })
+			queue := s.queuesOf(t, 0).requests[light]
+			release := hold(queue)
+
+			c := s.dial(t)
+			c.send(test.request)
+			awaitWaiters(t, queue, 1)
+			s.leave(t, c)
+			clock.ahead.Store(int64(test.waited))
+			release()
+			s.await(t, "the end", func() bool { return len(s.closed) == 1 })
+			if got := handled.Load(); got != test.handled || s.closed[0] != ClientClosed {
+				t.Errorf("%d requests were handled, want %d; the connection ended with %q", got, test.handled, s.closed[0])
+			}
+		})
+	}
+}
+
+// leave closes the only client, and waits until the server's socket has noticed it.
+func (s *harness) leave(t *testing.T, c *client) {
+	_ = c.Close()
+	eventually.True(t, "the client's FIN", func() bool {
+		s.Server.mu.Lock()
+		defer s.Server.mu.Unlock()
+		for c := range s.conns {
+			return c.socket.ended()
+		}
+		return false
+	})
+}
+
+func TestHandshakeOfClientThatHasLeftIsNotSigned(t *testing.T) {
+	var hellos atomic.Int64
+	s := start(t, echo, nil)
+	s.queuesOf(t, 0)
+	config := &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+		hellos.Add(1)
+		return nil, net.ErrClosed
+	}}
+	s.listen(t, Listener{Name: "SSL",
+		TLS: func(ctx context.Context, nc net.Conn) (net.Conn, protocol.Principal, error) {
+			c := tls.Server(nc, config)
+			return c, protocol.Anonymous, c.HandshakeContext(ctx)
+		}})
+	queue := s.queuesOf(t, 1).handshakes
+	release := hold(queue)
+
+	c := s.dial(t)
+	go func() { _ = tls.Client(c.Conn, &tls.Config{ServerName: "localhost"}).Handshake() }()
+	awaitWaiters(t, queue, 1)
+	s.leave(t, c)
+	release()
+	s.await(t, "the end", func() bool { return len(s.closed) == 1 })
+	if hellos.Load() != 0 || s.closed[0] != ClientClosed {
+		t.Errorf("%d handshakes were processed, and the connection ended with %q", hellos.Load(), s.closed[0])
+	}
+}
+
+func TestResumedWorkIsAdmitted(t *testing.T) {
+	parked := make(chan func(), 1)
+	s := start(t, func(_ context.Context, r *protocol.Request, reply func(protocol.Response)) {
+		parked <- func() { r.Resume(func() { reply(protocol.Response{}) }) }
+	}, nil)
+	c := s.dial(t)
+	c.send(request(1))
+	resume := <-parked
+	queue := s.queuesOf(t, 0).requests[light]
+	release := hold(queue)
+
+	resume()
+	awaitWaiters(t, queue, 1)
+	release()
+	c.receive()
 }

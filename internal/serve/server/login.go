@@ -52,7 +52,7 @@ func (c *conn) beginLogin() {
 	}
 	timeout := c.srv.opts.LoginTimeout
 	c.loginTimer = time.AfterFunc(timeout, func() {
-		c.fail(LoginTimeout, fmt.Errorf("the client did not complete its TLS handshake or authentication within %v", timeout))
+		c.fail(LoginTimeout, fmt.Errorf("the TLS handshake or authentication did not complete within %v", timeout))
 	})
 	if l := c.listener.SASL; l != nil {
 		c.frames.limit, c.frames.budget = l.MaxFrameBytes, c.srv.loginBudget

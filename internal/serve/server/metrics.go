@@ -12,7 +12,7 @@ type Metrics interface {
 	ConnectionDelayed(listener string, wait time.Duration)
 	// RequestReceived counts a request with a supported key and version. frameBytes includes the 4-byte size prefix.
 	RequestReceived(key, version int16, frameBytes int)
-	// RequestQueued counts the time that a request waited for memory.
+	// RequestQueued counts the time that a request or a TLS handshake waited for memory or for its turn.
 	RequestQueued(wait time.Duration)
 	// ResponseSent counts a written frame.
 	ResponseSent(key int16, frameBytes int64, t Timing)

@@ -16,7 +16,6 @@ func (c *conn) nextFrame() (*buffer, error) {
 	if err := c.waitUnmuted(); err != nil {
 		return nil, err
 	}
-	c.yieldIfBusy()
 	return c.frames.next(c.ctx)
 }
 

@@ -29,6 +29,8 @@ type Listener struct {
 	// ReportIPv4 is set for the socket on ::1 that accompanies one on 127.0.0.1. Its connections count as those of
 	// 127.0.0.1, so that the ACLs, quotas and limits for that address apply to them.
 	ReportIPv4 bool
+
+	queues *listenerQueues // set by Serve
 }
 
 // reported returns an address of a connection as handlers, limits and logs see it.

@@ -5,14 +5,25 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"tidemark/internal/base/locks"
 )
 
 // pollWaiter blocks a goroutine until the runtime next polls its sockets. It signals an eventfd and waits for the
 // poller to report that. The poller is edge-triggered, so the counter never needs to be read.
-type pollWaiter struct{ event *os.File }
+type pollWaiter struct {
+	mu     locks.Mutex
+	event  *os.File // created on first use
+	closed bool
+}
 
 // wait returns at once after any error, which only costs fairness.
 func (w *pollWaiter) wait() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.closed { // a delayed request can be resumed after the server has closed
+		return
+	}
 	if w.event == nil {
 		fd, err := unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK)
 		if err != nil {
@@ -36,6 +47,9 @@ func (w *pollWaiter) wait() {
 }
 
 func (w *pollWaiter) close() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.closed = true
 	if w.event != nil {
 		_ = w.event.Close()
 		w.event = nil

@@ -29,7 +29,6 @@ type Server struct {
 	budget      *budget
 	loginBudget *budget
 	tlsBuffers  chan struct{} // counts the large buffers that tlsWriters hold
-	yields      yieldQueue
 	nextID      atomic.Uint64
 	incidents   incident.Log
 	hosts       incident.HostLog
@@ -47,7 +46,8 @@ type Server struct {
 	stopped   bool
 	listeners map[net.Listener]struct{}
 	conns     map[*conn]struct{}
-	wakeups   uint64 // total for closed connections; see Wakeups
+	queues    []*listenerQueues // also those of closed listeners, whose connections may still run
+	wakeups   uint64            // total for closed connections; see Wakeups
 }
 
 // New returns a server that does not listen yet.
@@ -57,8 +57,8 @@ func New(o Options) (*Server, error) {
 	}
 	s := &Server{
 		opts: o, limits: newConnectionQuotas(&o),
-		tlsBuffers: make(chan struct{}, o.TLSBufferBytes/largeTLSBuffer), yields: newYieldQueue(),
-		listeners: make(map[net.Listener]struct{}), conns: make(map[*conn]struct{}),
+		tlsBuffers: make(chan struct{}, o.TLSBufferBytes/largeTLSBuffer),
+		listeners:  make(map[net.Listener]struct{}), conns: make(map[*conn]struct{}),
 	}
 	s.budget, s.loginBudget = newBudget(o.MaxQueuedBytes, o.Now), newBudget(loginBudgetBytes, o.Now)
 	s.budget.onWait = o.Metrics.RequestQueued
@@ -70,7 +70,7 @@ func New(o Options) (*Server, error) {
 // Serve accepts connections on l. It returns ErrClosed when the server stops, or the listener's error if that fails. It
 // may run for several listeners at once.
 func (s *Server) Serve(l Listener) error {
-	if !s.addListener(l.Net) {
+	if !s.addListener(&l) {
 		_ = l.Net.Close()
 		return ErrClosed
 	}
@@ -199,13 +199,15 @@ func (s *Server) setBuffers(nc net.Conn) {
 	}
 }
 
-func (s *Server) addListener(l net.Listener) bool {
+func (s *Server) addListener(l *Listener) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopped {
 		return false
 	}
-	s.listeners[l] = struct{}{}
+	s.listeners[l.Net] = struct{}{}
+	l.queues = newListenerQueues(&s.opts)
+	s.queues = append(s.queues, l.queues)
 	return true
 }
 
@@ -282,7 +284,9 @@ func (s *Server) Close() error {
 	s.running.Wait()
 	s.mu.Lock() // Close may be called concurrently
 	defer s.mu.Unlock()
-	s.yields.close()
+	for _, q := range s.queues {
+		q.close()
+	}
 	return nil
 }
 

@@ -79,6 +79,16 @@ func (s *socket) takeBlocked() bool {
 	return blocked
 }
 
+// ended reports whether either side has closed the connection. It may be called on any goroutine. The client's FIN
+// arrives only after its data, so it stays unnoticed while the receive buffer is full.
+func (s *socket) ended() bool {
+	ready := 0
+	err := s.raw.Control(func(fd uintptr) {
+		ready, _ = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}, 0) // -1 after an error
+	})
+	return err != nil || ready > 0
+}
+
 // read attempts a non-blocking read. It returns false if the goroutine must wait for the socket to become readable.
 func (s *socket) read(fd uintptr) bool {
 	enough := 1

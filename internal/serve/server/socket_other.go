@@ -20,7 +20,9 @@ func (*socket) readAvailable([]byte) (int, error) { return 0, net.ErrClosed }
 
 func (*socket) takeBlocked() bool { return true }
 
-// pollWaiter is unused on this platform, because only connections with a socket yield.
+func (*socket) ended() bool { return false }
+
+// pollWaiter is unused on this platform, because only connections with a socket wait in an admission queue.
 type pollWaiter struct{}
 
 func (*pollWaiter) wait()  {}

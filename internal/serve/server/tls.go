@@ -23,7 +23,7 @@ func (c *conn) startTLS() (CloseReason, error) {
 	if c.socket != nil {
 		socket.read = c.socket.readAvailable
 	}
-	encrypted, principal, err := c.listener.TLS(c.ctx, socket)
+	encrypted, principal, err := c.handshake(socket)
 	var header tls.RecordHeaderError
 	switch {
 	case err == nil:
@@ -32,6 +32,8 @@ func (c *conn) startTLS() (CloseReason, error) {
 		return 0, nil
 	case c.ctx.Err() != nil || c.draining.Load():
 		return ServerClosed, err
+	case errors.Is(err, errClientLeft):
+		return ClientClosed, err
 	case !socket.received: // probably a TCP health check
 		return ClientClosed, err
 	case errors.As(err, &header):
@@ -39,6 +41,24 @@ func (c *conn) startTLS() (CloseReason, error) {
 			c.info.SecurityProtocol)
 	}
 	return HandshakeFailed, explainHandshake(err)
+}
+
+// handshake runs the listener's handshake, and admits each of its steps when the client's bytes have arrived.
+func (c *conn) handshake(socket *recordSocket) (net.Conn, protocol.Principal, error) {
+	read := socket.read
+	defer func() { socket.read = read }()
+	socket.read = func(p []byte) (int, error) {
+		n, err := read(p)
+		switch {
+		case n == 0:
+		case socket.received:
+			c.admitContinuation()
+		case !c.admitHandshake():
+			return 0, errClientLeft
+		}
+		return n, err
+	}
+	return c.listener.TLS(c.ctx, socket)
 }
 
 // endTLS sends close_notify, without which some clients report a TLS error.

@@ -1,0 +1,176 @@
+package server
+
+import (
+	"runtime"
+	"runtime/metrics"
+	"time"
+
+	"tidemark/internal/base/locks"
+)
+
+// admissionQueue keeps the work of clients out of Go's run queue. The runtime has no priorities, so a heartbeat would
+// wait there for one request of every connection. It also polls its sockets only when a thread has nothing else to run,
+// or every 10 ms, so runtime.Gosched would not even let the heartbeat arrive.
+//
+// Work therefore starts only during a time slice. The next slice begins after the runtime has polled its sockets, by
+// which time it has run everything that was ready. Nothing is held while the work runs, so a request that blocks delays
+// no other.
+//
+// A slot is the right to be runnable. A waiter that has received one passes it on just before it starts its work, so
+// the next waiter runs, and looks at the clock, as soon as a thread is free.
+type admissionQueue struct {
+	now                func() time.Time
+	onWait             func(time.Duration)
+	minSlice, maxSlice time.Duration
+	poller             poller
+
+	mu           locks.Mutex
+	slice        time.Duration
+	sliceEnd     time.Time
+	freeSlots    int
+	waiting      []*admissionWaiter // in the order of arrival
+	previousLeft bool               // the client of the previous waiter had left
+	polled       chan struct{}      // closed when the current poll ends; nil if nobody waits for one
+	lastDelay    time.Duration      // how long the previous poll took
+}
+
+// poller is implemented by pollWaiter.
+type poller interface {
+	wait()
+	close()
+}
+
+// applicant describes the work that wants to start.
+type applicant struct {
+	// justWoken says that the goroutine was asleep until this work arrived.
+	justWoken bool
+	// client is nil for work that must not be dropped.
+	client waitingClient
+}
+
+type waitingClient interface {
+	// hasLeft reports whether nobody wants the result any more. It is called with the time spent in the queue.
+	hasLeft(waited time.Duration) bool
+}
+
+type admissionWaiter struct {
+	applicant
+	since   time.Time
+	left    bool
+	granted chan struct{} // closed when the waiter has a slot
+}
+
+func newAdmissionQueue(o *Options, slots int, minSlice, maxSlice time.Duration) *admissionQueue {
+	return &admissionQueue{now: o.Now, onWait: o.Metrics.RequestQueued, minSlice: minSlice, maxSlice: maxSlice,
+		poller: new(pollWaiter), slice: minSlice, freeSlots: slots}
+}
+
+// admit waits until the work may start, and returns the length of the current time slice. It returns false if the
+// client has left in the meantime.
+func (q *admissionQueue) admit(a applicant, now time.Time) (slice time.Duration, ok bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.waiting) == 0 && q.sliceIsOpen(a, now) {
+		return q.slice, true
+	}
+	ok = q.takeSlot(a, now)
+	if !q.now().Before(q.sliceEnd) {
+		q.awaitPoll()
+	}
+	q.passSlot()
+	q.onWait(q.now().Sub(now))
+	return q.slice, ok
+}
+
+// sliceIsOpen reports whether work may start without waiting. On a node that keeps up, the work has just been woken by
+// a poll and delays nobody, so a new slice begins without another poll.
+func (q *admissionQueue) sliceIsOpen(a applicant, now time.Time) bool {
+	if now.Before(q.sliceEnd) {
+		return true
+	}
+	if !a.justWoken || !runQueueIsShort() {
+		return false
+	}
+	q.beginSlice(now, 0)
+	return true
+}
+
+// shortRunQueue is the number of runnable goroutines that even a single thread gets through soon.
+const shortRunQueue = 8
+
+func runQueueIsShort() bool {
+	runnable := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}
+	metrics.Read(runnable)
+	return runnable[0].Value.Uint64() <= uint64(max(shortRunQueue, runtime.GOMAXPROCS(0)))
+}
+
+// takeSlot waits for a slot, and reports whether the client is still there. It releases mu while it waits.
+func (q *admissionQueue) takeSlot(a applicant, now time.Time) bool {
+	if q.freeSlots > 0 {
+		q.freeSlots--
+		return true
+	}
+	w := &admissionWaiter{applicant: a, since: now, granted: make(chan struct{})}
+	q.waiting = append(q.waiting, w)
+	q.mu.Unlock()
+	<-w.granted
+	q.mu.Lock()
+	return !w.left
+}
+
+func (q *admissionQueue) passSlot() {
+	if len(q.waiting) == 0 {
+		q.freeSlots++
+		return
+	}
+	close(q.nextWaiter().granted)
+}
+
+// nextWaiter removes the waiter whose turn it is. That is the oldest one, unless clients give up before their turn.
+// The oldest remaining clients are then about to give up too, and would be gone before their responses arrive, so the
+// newest one goes first.
+func (q *admissionQueue) nextWaiter() *admissionWaiter {
+	oldest := q.waiting[0]
+	oldest.left = oldest.client != nil && oldest.client.hasLeft(q.now().Sub(oldest.since))
+	takeNewest := q.previousLeft && !oldest.left
+	q.previousLeft = oldest.left
+	if takeNewest {
+		last := len(q.waiting) - 1
+		newest := q.waiting[last]
+		q.waiting[last] = nil
+		q.waiting = q.waiting[:last]
+		return newest
+	}
+	q.waiting[0] = nil
+	q.waiting = q.waiting[1:]
+	return oldest
+}
+
+// awaitPoll waits until the next slice has begun. It releases mu while it waits.
+func (q *admissionQueue) awaitPoll() {
+	if polled := q.polled; polled != nil {
+		q.mu.Unlock()
+		<-polled
+		q.mu.Lock()
+		return
+	}
+	q.polled = make(chan struct{})
+	q.mu.Unlock()
+	start := q.now()
+	q.poller.wait()
+	end := q.now()
+	q.mu.Lock()
+	q.beginSlice(end, end.Sub(start))
+	close(q.polled)
+	q.polled = nil
+}
+
+// beginSlice starts a slice after a poll that took delay. Late polls mean that other work, such as compaction, occupies
+// every thread. The slice then grows, so that clients keep a share of the CPU. A single late poll does not count: after
+// a pause of the whole process, a long slice would only add to the latency.
+func (q *admissionQueue) beginSlice(now time.Time, delay time.Duration) {
+	usualDelay := min(delay, q.lastDelay)
+	q.lastDelay = delay
+	q.slice = min(max(usualDelay/2, q.minSlice), q.maxSlice)
+	q.sliceEnd = now.Add(q.slice)
+}

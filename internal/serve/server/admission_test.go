@@ -1,0 +1,172 @@
+package server
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"tidemark/test/harness/eventually"
+)
+
+// hold makes all work wait in a queue, as in an overload, until release is called.
+func hold(q *admissionQueue) (release func()) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	slots := q.freeSlots
+	q.freeSlots = 0
+	q.waiting = append(q.waiting, new(admissionWaiter))
+	return func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		q.waiting = q.waiting[1:]
+		for range slots {
+			q.passSlot()
+		}
+	}
+}
+
+// awaitWaiters waits until n goroutines wait in a queue that is held.
+func awaitWaiters(t *testing.T, q *admissionQueue, n int) {
+	t.Helper()
+	eventually.True(t, "the waiters", func() bool {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		return len(q.waiting) == n+1
+	})
+}
+
+// slowPoller is a clock that advances only during a poll.
+type slowPoller struct {
+	now   time.Time
+	delay time.Duration
+	polls int
+}
+
+func (p *slowPoller) wait() {
+	p.now = p.now.Add(p.delay)
+	p.polls++
+}
+
+func (*slowPoller) close() {}
+
+func queueWithSlowPoller() (*admissionQueue, *slowPoller) {
+	p := new(slowPoller)
+	o := &Options{Now: func() time.Time { return p.now }, Metrics: noMetrics{}}
+	q := newAdmissionQueue(o, 1, minTimeSlice, maxTimeSlice)
+	q.poller = p
+	return q, p
+}
+
+// nextSlice ends the current slice, and returns the length of the one after a poll that takes delay.
+func nextSlice(q *admissionQueue, p *slowPoller, delay time.Duration) time.Duration {
+	p.now = q.sliceEnd
+	p.delay = delay
+	slice, _ := q.admit(applicant{}, p.now)
+	return slice
+}
+
+func TestOnePollPerTimeSlice(t *testing.T) {
+	q, p := queueWithSlowPoller()
+	for range 40 {
+		q.admit(applicant{}, p.now)
+		p.now = p.now.Add(minTimeSlice / 10)
+	}
+	if p.polls != 4 {
+		t.Errorf("%d polls in four time slices", p.polls)
+	}
+}
+
+func TestIdleNodeDoesNotPoll(t *testing.T) {
+	const requests = 100
+	q, p := queueWithSlowPoller()
+	for range requests {
+		time.Sleep(time.Microsecond) // lets the goroutines of the runtime and of earlier tests finish
+		p.now = p.now.Add(time.Second)
+		q.admit(applicant{justWoken: true}, p.now)
+	}
+	if p.polls > requests/10 {
+		t.Errorf("%d of %d requests waited for a poll", p.polls, requests)
+	}
+}
+
+func TestTimeSliceStaysShortAfterOnePause(t *testing.T) {
+	q, p := queueWithSlowPoller()
+	for _, delay := range []time.Duration{0, time.Second, 0, time.Second} {
+		if got := nextSlice(q, p, delay); got != minTimeSlice {
+			t.Errorf("after a poll delay of %v, the time slice is %v, want %v", delay, got, minTimeSlice)
+		}
+	}
+}
+
+func TestTimeSliceGrowsWhenPollsAreLate(t *testing.T) {
+	q, p := queueWithSlowPoller()
+	for delay, want := range map[time.Duration]time.Duration{
+		0: minTimeSlice, 10 * time.Millisecond: 5 * time.Millisecond, time.Minute: maxTimeSlice,
+	} {
+		nextSlice(q, p, delay)
+		if got := nextSlice(q, p, delay); got != want {
+			t.Errorf("after a poll delay of %v, the time slice is %v, want %v", delay, got, want)
+		}
+	}
+}
+
+// namedClient has left if its name is in lower case.
+type namedClient byte
+
+func (c namedClient) hasLeft(time.Duration) bool { return c >= 'a' }
+
+func TestOrderOfWaiters(t *testing.T) {
+	for arrivals, want := range map[string]string{
+		"ABCD":    "ABCD",
+		"abCDE":   "abECD",
+		"AbCdEFG": "AbGCdFE",
+		"abc":     "abc",
+	} {
+		q, _ := queueWithSlowPoller()
+		for _, name := range []byte(arrivals) {
+			q.waiting = append(q.waiting, &admissionWaiter{applicant: applicant{client: namedClient(name)}})
+		}
+		var got []byte
+		for len(q.waiting) > 0 {
+			w := q.nextWaiter()
+			got = append(got, byte(w.client.(namedClient)))
+			if w.left != w.client.hasLeft(0) {
+				t.Errorf("%s: %c is dropped: %v", arrivals, w.client, w.left)
+			}
+		}
+		if string(got) != want {
+			t.Errorf("%s are served as %s, want %s", arrivals, got, want)
+		}
+	}
+}
+
+func TestDemandOfConnection(t *testing.T) {
+	type step struct {
+		used  time.Duration // in the previous turn
+		idle  bool
+		bytes int
+	}
+	short, long := step{used: minTimeSlice / 2, idle: true}, step{used: time.Second, idle: true}
+	backlog, large := step{used: minTimeSlice / 2}, step{idle: true, bytes: largeRequest + 1}
+	for name, test := range map[string]struct {
+		steps []step
+		want  []demand
+	}{
+		"short requests":  {[]step{short, short}, []demand{light, light}},
+		"a single pause":  {[]step{short, long, short}, []demand{light, bursting, light}},
+		"long requests":   {[]step{long, long, long, short}, []demand{bursting, heavy, heavy, light}},
+		"a backlog":       {[]step{backlog, backlog, short}, []demand{bursting, heavy, light}},
+		"a large request": {[]step{short, large, short}, []demand{light, heavy, light}},
+	} {
+		var current turn
+		var got []demand
+		for _, s := range test.steps {
+			current.lastUsed = current.start.Add(s.used)
+			current.demand = current.nextDemand(s.idle, s.bytes)
+			got = append(got, current.demand)
+		}
+		if !slices.Equal(got, test.want) {
+			t.Errorf("%s: the demands are %v, want %v", name, got, test.want)
+		}
+	}
+}

@@ -1,0 +1,41 @@
+package server
+
+import (
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/kafka/protocol"
+)
+
+// A request is dropped only if it has waited for dropAfter. On a node that keeps up, a client may send a request, such
+// as a last commit, and disconnect without waiting for the response.
+const dropAfter = time.Second
+
+var errClientLeft = errors.New("the connection ended while it waited for an overloaded node")
+
+// queuedHandshake is a TLS handshake in an admission queue.
+type queuedHandshake struct{ socket *socket }
+
+func (h queuedHandshake) hasLeft(time.Duration) bool { return h.socket.ended() }
+
+// queuedRequest is a request in an admission queue.
+type queuedRequest struct {
+	socket *socket
+	frame  []byte
+}
+
+func (r *queuedRequest) hasLeft(waited time.Duration) bool {
+	return waited >= dropAfter && r.socket.ended() && expectsResponse(r.frame)
+}
+
+// expectsResponse is false for a Produce with acks=0, whose client considers the records sent and may disconnect.
+func expectsResponse(frame []byte) bool {
+	header, body, err := protocol.ParseRequestHeaderNames(frame, nil)
+	if err != nil || kmsg.Key(header.Key) != kmsg.Produce {
+		return true
+	}
+	var produce protocol.ProduceRequest
+	return produce.Parse(header.Version, body, nil) != nil || produce.Acks != 0
+}
