@@ -82,7 +82,7 @@ func (s suite) run(b *testing.B) {
 	// The client's garbage collections count as the broker's latency.
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	var d document
-	complete := len(chosen) == len(s.workloads) && !*aloneFlag && *shrinkFlag == 1 && *profileFlag == ""
+	complete := len(chosen) == len(s.workloads) && againstKafka() && *shrinkFlag == 1 && *profileFlag == ""
 	if complete {
 		run, err := openDocument()
 		h.check(err)
@@ -96,7 +96,7 @@ func (s suite) run(b *testing.B) {
 			h.updatePage(s.block, s.text(&d))
 		}
 	})
-	fmt.Print("\n", d.headlineTable(chosen))
+	fmt.Print("\n", withOpponent(d.headlineTable(chosen)))
 	h.end()
 }
 
@@ -110,7 +110,7 @@ func (h *headline) runAll(chosen []workload, store func(workload, []round)) {
 		h.replaceBrokers(steadySettings)
 	}
 	for _, w := range chosen {
-		if !w.restarts && !*aloneFlag && warm > 0 {
+		if !w.restarts && againstKafka() && warm > 0 {
 			h.say("%s: warm Kafka up", w.name)
 			h.isolate(w.name+"-warm-up", func() {
 				defer h.cleanUp()
@@ -145,10 +145,13 @@ func (h *headline) warmUpBoth(e experiment, forKafka time.Duration) {
 	if forKafka == 0 {
 		return
 	}
-	if !*aloneFlag {
-		e.warmUp(h.rigs[0], forKafka)
+	for _, r := range h.rigs {
+		if r.name == kafkaColumn {
+			e.warmUp(r, forKafka)
+		} else {
+			e.warmUp(r, *ownFlag)
+		}
 	}
-	e.warmUp(h.tidemark(), *ownFlag)
 }
 
 // runRound measures each broker and the bound once. The brokers alternate in going first.
@@ -185,9 +188,12 @@ func (h *headline) replaceBrokers(settings map[string]string) {
 		r.process.Kill(h.b)
 		h.check(os.RemoveAll(r.dir))
 	}
-	if *aloneFlag {
-		h.both = []contender{tidemarkAt("Tidemark", proc.Tidemark(h.b), settings)}
-	} else {
+	switch current := tidemarkAt("Tidemark", proc.Tidemark(h.b), settings); {
+	case *aloneFlag:
+		h.both = []contender{current}
+	case *baselineFlag != "":
+		h.both = []contender{tidemarkAt(baselineName, *baselineFlag, settings), current}
+	default:
 		h.both = contenders(h.b, settings)
 	}
 	h.rigs = h.startIn(h.dir, h.both)

@@ -60,9 +60,10 @@ func perfTools(b *testing.B) *oracle.Kafka {
 		"-Xmx1g") // a lagging consumer holds a response of up to 50 MiB from each broker, and prefetches more
 }
 
-func startSecured(b *testing.B, tools *oracle.Kafka, program cluster.Program) *securedCluster {
+// startSecured starts a cluster. binary is the path of another Tidemark build, or empty.
+func startSecured(b *testing.B, tools *oracle.Kafka, program cluster.Program, binary string) *securedCluster {
 	c := &securedCluster{tools: tools, consumers: map[string]*proc.Process{}, failures: map[string]int{}}
-	c.Cluster = cluster.Start(b, cluster.Options{Combined: []cluster.Program{program, program, program},
+	c.Cluster = cluster.New(b, cluster.Options{Combined: []cluster.Program{program, program, program},
 		Secured: true, Measured: true, Settings: map[string]string{
 			// SCRAM credentials are in the metadata log, which Kafka's controllers load only after an election.
 			"listener.security.protocol.map":           "CONTROLLER:SSL,BROKER:SASL_SSL,CLIENT:SASL_SSL",
@@ -71,6 +72,11 @@ func startSecured(b *testing.B, tools *oracle.Kafka, program cluster.Program) *s
 			// The two brokers prefer different key sizes.
 			"ssl.cipher.suites": "TLS_AES_128_GCM_SHA256",
 		}})
+	for _, n := range c.Nodes() {
+		n.Binary = binary
+	}
+	c.Format(b)
+	c.Launch(b)
 	c.admin = kadm.NewClient(c.Client(b, kgo.MetadataMaxAge(time.Hour)))
 	c.createACLs(b)
 	c.CreateTopic(b, securedTopic, map[string]string{"min.insync.replicas": "2"},

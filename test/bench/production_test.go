@@ -3,6 +3,7 @@
 package bench
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"slices"
@@ -69,8 +70,14 @@ func BenchmarkProduction(b *testing.B) {
 	r := &clusterResults{Counted: *roundsFlag, Kafka: series{}, Tidemark: series{}}
 	p.results = p.doc.header("")
 	p.results.Cluster = r
+	if *baselineFlag != "" {
+		p.runBesideBaseline()
+		fmt.Print("\n", withOpponent(r.tables()))
+		p.end()
+		return
+	}
 	p.isolate("Tidemark", func() {
-		c := startSecured(p.b, p.tools, cluster.Go)
+		c := startSecured(p.b, p.tools, cluster.Go, "")
 		for range 1 + r.Counted { // the first round warms up the clients
 			p.runRound(c, r.Tidemark)
 		}
@@ -82,10 +89,23 @@ func BenchmarkProduction(b *testing.B) {
 	p.end()
 }
 
+// runBesideBaseline lets two Tidemark clusters take turns, so that a change in the machine's speed affects both.
+func (p *production) runBesideBaseline() {
+	r := p.results.Cluster
+	baseline := startSecured(p.b, p.tools, cluster.Go, *baselineFlag)
+	current := startSecured(p.b, p.tools, cluster.Go, "")
+	for range 1 + r.Counted {
+		for _, l := range p.loads {
+			p.runLoad(baseline, l, r.Kafka)
+			p.runLoad(current, l, r.Tidemark)
+		}
+	}
+}
+
 // runKafka repeats the rounds until Kafka is warm, or until another one would exceed the time limit.
 func (p *production) runKafka() {
 	deadline, r := time.Now().Add(*kafkaTimeFlag), p.results.Cluster
-	c := startSecured(p.b, p.tools, cluster.Java)
+	c := startSecured(p.b, p.tools, cluster.Java, "")
 	for {
 		began := time.Now()
 		p.runRound(c, r.Kafka)
@@ -95,25 +115,29 @@ func (p *production) runKafka() {
 	}
 }
 
-// runRound measures each load once, and stores each result immediately. It omits a load that has failed twice.
 func (p *production) runRound(c *securedCluster, results series) {
 	for _, l := range p.loads {
-		p.check(p.ctx.Err())
-		p.check(c.checkProcesses())
-		if c.failures[l.name] == 2 {
-			continue
-		}
-		var f figures
-		if !p.isolate(l.name, func() { f = c.measure(p.b, l) }) {
-			c.failures[l.name]++
-			continue
-		}
-		results[l.name] = append(results[l.name], f)
-		fmt.Printf("%s  %s, %s, round %d: %v\n", time.Now().Format(time.TimeOnly), c.Brokers[0].Program, l.name,
-			len(results[l.name]), f)
-		if len(p.loads) == len(perfLoads) && !*aloneFlag && *profileFlag == "" {
-			p.check(p.results.write(productionFile))
-			p.updatePage("production", p.results.productionBlock())
-		}
+		p.runLoad(c, l, results)
+	}
+}
+
+// runLoad measures a load once, and stores the result immediately. It omits a load that has failed twice.
+func (p *production) runLoad(c *securedCluster, l perfLoad, results series) {
+	p.check(p.ctx.Err())
+	p.check(c.checkProcesses())
+	if c.failures[l.name] == 2 {
+		return
+	}
+	var f figures
+	if !p.isolate(l.name, func() { f = c.measure(p.b, l) }) {
+		c.failures[l.name]++
+		return
+	}
+	results[l.name] = append(results[l.name], f)
+	fmt.Printf("%s  %s, %s, round %d: %v\n", time.Now().Format(time.TimeOnly),
+		cmp.Or(c.Brokers[0].Binary, fmt.Sprint(c.Brokers[0].Program)), l.name, len(results[l.name]), f)
+	if len(p.loads) == len(perfLoads) && againstKafka() && *profileFlag == "" {
+		p.check(p.results.write(productionFile))
+		p.updatePage("production", p.results.productionBlock())
 	}
 }

@@ -85,12 +85,13 @@ func (h *headline) firstLookUp() experiment {
 		return l
 	}
 	large := sync.OnceValue(func() *shapedLog { return write((1 << 30) / *shrinkFlag) })
-	own := &host{contender: tidemarkAt("Tidemark", proc.Tidemark(h.b), nil), dir: filepath.Join(h.dir, h.topicName())}
-	own.process, own.addr = own.onFreePort(h.b, own.dir)
-	h.cleanups = append(h.cleanups, func() { own.process.Kill(h.b) })
+	own := h.newHost(tidemarkAt("Tidemark", proc.Tidemark(h.b), nil))
 	kafka := h.rigs[0]
 	hosts := map[string]*host{"Tidemark": own,
 		"Kafka": {contender: h.both[0], dir: kafka.dir, addr: kafka.addr, process: kafka.process, adopts: true}}
+	if *baselineFlag != "" {
+		hosts[baselineName] = h.newHost(tidemarkAt(baselineName, *baselineFlag, nil))
+	}
 	return experiment{
 		measure: func(r *rig) figures {
 			a := h.serve(hosts[r.name], large())
@@ -106,6 +107,14 @@ func (h *headline) firstLookUp() experiment {
 			h.withdraw(a)
 		},
 	}
+}
+
+// newHost starts a broker that runs until the workload ends.
+func (h *headline) newHost(c contender) *host {
+	started := &host{contender: c, dir: filepath.Join(h.dir, h.topicName())}
+	started.process, started.addr = started.onFreePort(h.b, started.dir)
+	h.cleanups = append(h.cleanups, func() { started.process.Kill(h.b) })
+	return started
 }
 
 func (h *headline) contenderOf(r *rig) contender { return h.both[slices.Index(h.rigs, r)] }

@@ -18,8 +18,10 @@ import (
 )
 
 var (
-	failoverRounds = flag.Int("failover-rounds", 3, "how often the failover benchmark repeats each fault")
-	failoverLimit  = flag.Duration("failover-limit", time.Minute, "how long the failover benchmark waits for writes")
+	failoverRounds   = flag.Int("failover-rounds", 3, "how often the failover benchmark repeats each fault")
+	failoverLimit    = flag.Duration("failover-limit", time.Minute, "how long the failover benchmark waits for writes")
+	failoverBaseline = flag.String("failover-baseline", "",
+		"the absolute path of another Tidemark binary that takes Kafka's place in the failover benchmark")
 )
 
 // outage is a fault that the failover benchmark measures.
@@ -50,13 +52,17 @@ func BenchmarkFailover(b *testing.B) {
 	if !canFreezeDisks() {
 		b.Log("hung disks are not measured, because they need root and loop devices")
 	}
-	kafka, ours := startFailoverCluster(b, cluster.Java), startFailoverCluster(b, cluster.Go)
-	report := tableHead("fault")
+	opponent, opponentName := cluster.Java, kafkaName
+	if *failoverBaseline != "" {
+		opponent, opponentName = cluster.Go, "baseline"
+	}
+	other, ours := startFailoverCluster(b, opponent, *failoverBaseline), startFailoverCluster(b, cluster.Go, "")
+	report := tableHead("fault", opponentName)
 	for _, o := range outages {
 		for range *failoverRounds {
-			o.measure(b, kafka, ours)
+			o.measure(b, other, ours)
 		}
-		theirs, theirCell := kafka.summarize(o)
+		theirs, theirCell := other.summarize(o)
 		own, ownCell := ours.summarize(o)
 		report = fmt.Appendf(report, "| %v | until writes work, s | %s | %s | %s |\n", o, theirCell, ownCell,
 			ratioCell(own, theirs))
@@ -64,15 +70,17 @@ func BenchmarkFailover(b *testing.B) {
 	publish(b, "failover", "make bench-cluster ONLY=Failover", string(report))
 }
 
-func startFailoverCluster(b *testing.B, kind cluster.Program) *failoverCluster {
+// startFailoverCluster starts a cluster. binary is the path of another Tidemark build, or empty.
+func startFailoverCluster(b *testing.B, kind cluster.Program, binary string) *failoverCluster {
 	c := &failoverCluster{disks: map[*cluster.Node]*loopDisk{}, rounds: map[outage][]float64{},
 		stalled: map[outage]bool{}}
 	if *speedRows[kind] == "none" {
 		return c
 	}
 	c.Cluster = cluster.New(b, cluster.Options{Combined: []cluster.Program{kind, kind, kind}, Measured: true})
-	if canFreezeDisks() {
-		for _, n := range c.Nodes() {
+	for _, n := range c.Nodes() {
+		n.Binary = binary
+		if canFreezeDisks() {
 			c.disks[n] = newLoopDisk(b)
 			n.Settings["log.dirs"] = filepath.Join(c.disks[n].dir, "data")
 		}

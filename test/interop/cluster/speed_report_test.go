@@ -26,9 +26,10 @@ func medianAndRange(rounds []float64) (median float64, cell string) {
 	return median, fmt.Sprintf("%.2f (%.2f–%.2f)", median, all[0], all[len(all)-1])
 }
 
-func tableHead(subject string) []byte {
-	return fmt.Appendf(nil, "\n| %s | figure | Kafka %s | Tidemark | ratio |\n|---|---|--:|--:|--:|\n", subject,
-		oracle.Version)
+const kafkaName = "Kafka " + oracle.Version
+
+func tableHead(subject, opponent string) []byte {
+	return fmt.Appendf(nil, "\n| %s | figure | %s | Tidemark | ratio |\n|---|---|--:|--:|--:|\n", subject, opponent)
 }
 
 func ratioCell(own, theirs float64) string {
@@ -60,7 +61,7 @@ func scaleReport(kafka, ours *contender) string {
 	if len(rows) == 0 {
 		return ""
 	}
-	text := tableHead(fmt.Sprintf("with %d idle partitions", *speedPartitions))
+	text := tableHead(fmt.Sprintf("with %d idle partitions", *speedPartitions), kafkaName)
 	for i, row := range rows {
 		if i > 0 && rows[i-1].subject == row.subject {
 			row.subject = ""
