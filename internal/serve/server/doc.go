@@ -5,6 +5,9 @@
 // once. The writer sends later responses in the order of their requests. A waiting request, such as a long poll,
 // needs no goroutine or timer here and causes no wake-up.
 //
+// Before a request is handled, it passes one of its listener's admission queues, so that an overload delays neither the
+// traffic between nodes nor the clients that ask for little. See admissionQueue and listenerQueues.
+//
 // Every resource has a limit: the size of a frame, the memory of a frame that is still arriving, requests in flight per
 // connection, the memory of all requests and responses, connections in total and per address, the rate of new
 // connections, the time and memory that authentication takes, and the log lines that clients cause.
@@ -21,7 +24,7 @@
 //
 // Locks: Server.mu and conn.mu are never held together, or while the handler or a Release function runs.
 // connectionQuotas.mu may be taken under Server.mu. budget.mu may be taken under conn.mu, and progressTracker.mu under
-// both.
+// both. admissionQueue.mu is never held together with any of them.
 //
 // Source: Apache Kafka 4.3.1 SocketServer, KIP-612. Kafka's reactions to bad frames and to limits were measured.
 package server
