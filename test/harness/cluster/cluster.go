@@ -31,6 +31,7 @@ type Options struct {
 	Controller  Program           // the program of those controllers; Java if empty
 	Dynamic     bool              // the metadata log names the voters, and the settings only bootstrap servers
 	Secured     bool              // SASL_SSL with SCRAM on all listeners, and an authorizer
+	RSA         bool              // the nodes of a Secured cluster have RSA keys, as in the guides, and not P-256 keys
 	Racks       bool              // broker n is in "rack-n", and consumers may read there
 	Tiered      bool              // remote storage; see Store
 	Measured    bool              // Kafka's default settings and JVM options, and no proxies

@@ -58,6 +58,9 @@ func (n *Node) DescribeQuorum(ctx context.Context) (Quorum, error) {
 	return describeQuorum(ctx, n.ControllerConn)
 }
 
+// DescribeQuorum asks the active controller through the last live broker.
+func (c *Cluster) DescribeQuorum(ctx context.Context) (Quorum, error) { return describeQuorum(ctx, c) }
+
 func describeQuorum(ctx context.Context, controller kmsg.Requestor) (Quorum, error) {
 	req := kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
 		{Topic: kafka.MetadataTopic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}}

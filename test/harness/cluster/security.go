@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"context"
+	"crypto/rand"
+	"crypto/rsa"
 	"crypto/tls"
 	"fmt"
 	"maps"
@@ -17,6 +19,7 @@ import (
 
 	"tidemark/internal/cluster/peer"
 	"tidemark/test/harness/certs"
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/node"
 	"tidemark/test/harness/proc"
 )
@@ -41,6 +44,9 @@ func newSecurity(t testing.TB) *security {
 	ca := certs.NewCA(t)
 	return &security{ca, ca.Settings(t, certs.PEM, ca.Issue(t, NodeUser))}
 }
+
+// CA returns the authority that has signed the certificates of a secured cluster.
+func (c *Cluster) CA() *certs.Certificate { return c.security.ca }
 
 // Login returns the credentials of a user.
 func Login(user string) scram.Auth { return scram.Auth{User: user, Pass: user + "-secret"} }
@@ -67,6 +73,9 @@ func (s *security) nodeSettings(t testing.TB, n *Node) map[string]string {
 	}
 	maps.Copy(settings, s.ca.Settings(t, certs.PEM, s.ca.Issue(t, NodeUser, func(r *certs.Request) {
 		r.IPAddresses = []net.IP{netip.MustParseAddrPort(n.Addr).Addr().AsSlice()}
+		if n.Cluster.Options.RSA {
+			r.Key = must.Value(rsa.GenerateKey(rand.Reader, 2048))
+		}
 	})))
 	return settings
 }

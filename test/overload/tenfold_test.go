@@ -1,0 +1,81 @@
+//go:build linux && oracle
+
+package overload
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const (
+	peakTime     = 10 * time.Second
+	peakInFlight = 32
+	// clientTimeout is short, so that the queues reach their final length early in the load.
+	clientTimeout = 5 * time.Second
+)
+
+// prepareTenfoldConnections offers new connections, each of which logs in and writes one small record.
+func prepareTenfoldConnections(t *testing.T, r *run) load {
+	return newWriter(t, r, smallValue, false).tenfold
+}
+
+// prepareTenfoldProduce offers large batches from a pool of connected clients. If all are busy, a new one connects.
+func prepareTenfoldProduce(t *testing.T, r *run) load {
+	w := newWriter(t, r, largeValue, true)
+	for _, client := range connectFleet(t, backlogProducers, func(int) (*kgo.Client, error) {
+		client := w.connect()
+		if !w.send(t.Context(), client) {
+			return client, errors.New("a producer could not write its first record")
+		}
+		return client, nil
+	}) {
+		w.idle <- client
+	}
+	return w.tenfold
+}
+
+// tenfold finds the peak rate, and offers ten times as much for the rest of the load.
+func (w *writer) tenfold(ctx context.Context) (outcome, error) {
+	defer w.close()
+	peak := w.closedLoop(ctx, peakInFlight, peakTime)
+	if peak == 0 {
+		return outcome{}, errors.New("the node served no request, so it has no peak rate")
+	}
+	o := w.openLoop(ctx, 10*peak)
+	o.Peak = peak
+	return o, nil
+}
+
+// openLoop starts requests at a fixed rate until ctx ends, however many are pending. It does not count the successes
+// during the first timeout, when even a node that is about to collapse still serves its clients in time.
+func (w *writer) openLoop(ctx context.Context, rate float64) outcome {
+	began := time.Now()
+	var served atomic.Int64
+	var requests sync.WaitGroup
+	pending := make(chan struct{}, maxClients)
+	offered := 0
+	for sleep(ctx, time.Millisecond) {
+		for float64(offered) < rate*time.Since(began).Seconds() && len(pending) < cap(pending) {
+			offered++
+			pending <- struct{}{}
+			requests.Go(func() {
+				defer func() { <-pending }()
+				ctx, cancel := context.WithTimeout(ctx, clientTimeout)
+				defer cancel()
+				if w.write(ctx) && time.Since(began) > clientTimeout {
+					served.Add(1)
+				}
+			})
+		}
+	}
+	length := time.Since(began)
+	requests.Wait()
+	return outcome{Work: int(served.Load()), Offered: float64(offered) / length.Seconds(),
+		Served: float64(served.Load()) / (length - clientTimeout).Seconds()}
+}
