@@ -8,11 +8,18 @@ import (
 	"tidemark/test/harness/proc"
 )
 
-// The counts are those that a read_committed consumer got from the source at each restore point.
 func TestBackupOfReleaseRestores(t *testing.T) {
 	t.Parallel()
+	for _, archive := range ofReleases(t, "backup.tar.gz") {
+		t.Run(filepath.Dir(archive), func(t *testing.T) { restoreBackup(t, archive) })
+	}
+}
+
+// The counts are those that a read_committed consumer got from the source at each restore point.
+func restoreBackup(t *testing.T, archive string) {
+	t.Parallel()
 	dir, tidemark := t.TempDir(), proc.Tidemark(t)
-	mustRun(t, "tar", "-xzf", "testdata/11941821/backup.tar.gz", "-C", dir)
+	mustRun(t, "tar", "-xzf", archive, "-C", dir)
 	backup := filepath.Join(dir, "backup")
 	wantText(t, mustRun(t, tidemark, "backup", "verify", "--json", backup), `"intactPoints":[1,2]`)
 	for point, want := range map[string]int{"1": 1145, "2": 1196} {

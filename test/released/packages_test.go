@@ -110,3 +110,20 @@ func TestNPMAPI(t *testing.T) {
 	addFields(api, "exports", manifest.Exports)
 	checkKept(t, "npm.txt", api)
 }
+
+// javaDeclaration matches a public class, constructor or method.
+var javaDeclaration = regexp.MustCompile(`(?m)^ *public ([^{;]+) \{`)
+
+func TestJavaAPI(t *testing.T) {
+	files, err := filepath.Glob(*source + "/packaging/java/tidemark/junit/*.java")
+	if err != nil {
+		t.Fatal(err)
+	}
+	api := make(names)
+	for _, file := range files {
+		for _, m := range javaDeclaration.FindAllStringSubmatch(readFile(t, file), -1) {
+			api.add(filepath.Base(file), strings.Join(strings.Fields(m[1]), " "))
+		}
+	}
+	checkKept(t, "java.txt", api)
+}

@@ -18,7 +18,8 @@ import (
 // TestRollingUpgrade replaces three nodes of a release one by one under load, and then rolls them back.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	for version, commit := range map[string]string{"0.3.0": "9b3b8f68", "0.4.0": "d68e7870", "0.5.0": "11941821"} {
+	releases := map[string]string{"0.3.0": "9b3b8f68", "0.4.0": "d68e7870", "0.5.0": "11941821", "0.6.0": "fd77b6f7"}
+	for version, commit := range releases {
 		t.Run(version, func(t *testing.T) { upgradeAndRollBack(t, release.Binary(t, commit), proc.Tidemark(t)) })
 	}
 }

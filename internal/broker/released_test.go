@@ -1,0 +1,9 @@
+package broker
+
+import (
+	"testing"
+
+	"tidemark/test/harness/release"
+)
+
+func TestMessagesOfReleases(t *testing.T) { release.CheckMessages(t, replicaLogs) }
