@@ -13,8 +13,8 @@ CLUSTER   := Kafka|Tidemark|mixed
 
 SUITES := quick unit sim compat process smoke race
 VERSION_PARTS := versions-early versions-3 versions-4
-PARTS  := live newest interop clusters faults day soak power $(VERSION_PARTS) packages guest builds fuzz seeds overlaps \
-  models histories upstream mutants race
+PARTS  := live newest interop clusters faults day overload soak power $(VERSION_PARTS) packages guest builds fuzz \
+  seeds overlaps models histories upstream mutants race
 .PHONY: $(addprefix suite-,$(SUITES)) $(addprefix part-,$(PARTS))
 
 # TIDEMARK_SEED selects the cases of random tests, and TIDEMARK_SCALE multiplies their number; see test/harness/trial.
@@ -111,6 +111,9 @@ part-faults:
 part-day:
 	$(GO) test -tags oracle -count=1 -v -timeout 1h ./test/interop/cluster -run '^TestOrdinaryDay$$/($(CLUSTER))' \
 	  $(TESTFLAGS)
+
+part-overload:
+	$(GO) test -tags oracle -count=1 -v -timeout 2h ./test/overload -run '^TestOverload$$/($(CLUSTER))' $(TESTFLAGS)
 
 part-soak:
 	$(GO) test -tags oracle -count=1 -v -timeout 0 ./test/soak -soak-duration $(SOAKTIME) $(TESTFLAGS)

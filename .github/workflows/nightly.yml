@@ -18,8 +18,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [live, interop, clusters, faults, day, power, versions-early, versions-3, versions-4, packages, builds,
-               fuzz, seeds, overlaps, models, histories, soak, newest, upstream, guest, mutants, race]
+        part: [live, interop, clusters, faults, day, overload, power, versions-early, versions-3, versions-4, packages,
+               builds, fuzz, seeds, overlaps, models, histories, soak, newest, upstream, guest, mutants, race]
     uses: ./.github/workflows/make.yml
     with:
       arguments: test-full PART=${{ matrix.part }}

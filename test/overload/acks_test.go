@@ -72,13 +72,13 @@ func (l *ackLog) write(ctx context.Context, client *kgo.Client, topic string, pa
 	return acknowledged
 }
 
-// writeFirst connects a producer to a leader, by writing a small record until that succeeds.
-func (l *ackLog) writeFirst(ctx context.Context, client *kgo.Client, topic string, partition int) error {
+// writeSmall writes a small record until that succeeds.
+func (l *ackLog) writeSmall(ctx context.Context, client *kgo.Client, topic string, partition int) error {
 	ctx, cancel := context.WithTimeout(ctx, proc.Timeout)
 	defer cancel()
 	for l.write(ctx, client, topic, partition, smallValue, 1) == 0 {
-		if !sleep(ctx, probeInterval) {
-			return errors.New("a producer could not write its first record")
+		if !sleep(ctx, retryInterval) {
+			return errors.New("a producer could not write a record")
 		}
 	}
 	return nil

@@ -17,6 +17,9 @@ import (
 	"tidemark/test/harness/must"
 )
 
+// retryInterval is the pause before the test repeats an operation that has failed.
+const retryInterval = 100 * time.Millisecond
+
 var (
 	smallValue = bytes.Repeat([]byte("x"), 100)
 	// largeValue fills a batch, and shrinks to about 3% with gzip.

@@ -99,7 +99,7 @@ var (
 	}
 	tenfolds = []scenario{
 		{"tenfold-connections", "connections", 1, prepareTenfoldConnections},
-		{"tenfold-produce", "batches", 1, prepareTenfoldProduce},
+		{"tenfold-produce", "requests", 4, prepareTenfoldProduce},
 	}
 )
 

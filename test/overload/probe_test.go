@@ -27,7 +27,7 @@ func connectProbe(t *testing.T, r *run) *probe {
 	r.createTopic(t, p.topic, 1, r.brokersFrom(r.target))
 	p.client = r.newClient(t.Context(), kgo.DisableIdempotentWrite(), kgo.ProducerLinger(0))
 	t.Cleanup(p.client.Close)
-	must.Succeed(t, p.acks.writeFirst(t.Context(), p.client, p.topic, 0))
+	must.Succeed(t, p.acks.writeSmall(t.Context(), p.client, p.topic, 0))
 	return p
 }
 
@@ -39,9 +39,7 @@ func (p *probe) start(ctx context.Context) (stop func() (median, longest time.Du
 		var latencies []time.Duration
 		for len(latencies) == 0 || sleep(ctx, probeInterval) {
 			began := time.Now()
-			for p.acks.write(ctx, p.client, p.topic, 0, smallValue, 1) == 0 && sleep(ctx, probeInterval) {
-				continue // the latency includes the application's retries
-			}
+			_ = p.acks.writeSmall(ctx, p.client, p.topic, 0) // fails only if the probe is stopped
 			latencies = append(latencies, time.Since(began))
 		}
 		done <- latencies

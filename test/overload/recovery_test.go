@@ -23,9 +23,9 @@ func (r *run) awaitRecovery(ctx context.Context, loadEnd time.Time, topic string
 	for _, n := range r.Brokers {
 		r.awaitHealthyView(ctx, n)
 	}
-	producer := r.newClient(ctx, kgo.DisableIdempotentWrite(), kgo.MetadataMinAge(probeInterval))
+	producer := r.newClient(ctx, kgo.DisableIdempotentWrite(), kgo.MetadataMinAge(retryInterval))
 	defer producer.Close()
-	err := r.acks.writeFirst(ctx, producer, topic, 0)
+	err := r.acks.writeSmall(ctx, producer, topic, 0)
 	return time.Since(loadEnd), err == nil
 }
 
@@ -37,7 +37,7 @@ func (r *run) awaitHealthyView(ctx context.Context, n *cluster.Node) {
 		if err == nil && len(m.Brokers) == len(r.Brokers) && !slices.ContainsFunc(m.Topics, underReplicated) {
 			return
 		}
-		if !sleep(ctx, 2*probeInterval) {
+		if !sleep(ctx, retryInterval) {
 			return
 		}
 	}

@@ -86,7 +86,7 @@ func prepareBacklog(t *testing.T, r *run) load {
 func (r *run) connectProducers(t *testing.T, n int, options ...kgo.Opt) fleet {
 	return connectFleet(t, n, func(i int) (*kgo.Client, error) {
 		client := r.newClient(t.Context(), options...)
-		return client, r.acks.writeFirst(t.Context(), client, r.topic, i%r.partitions)
+		return client, r.acks.writeSmall(t.Context(), client, r.topic, i%r.partitions)
 	})
 }
 

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	peakTime     = 10 * time.Second
-	peakInFlight = 32
+	peakTime     = 8 * time.Second
+	peakInFlight = 16
 	// clientTimeout is short, so that the queues reach their final length early in the load.
 	clientTimeout = 5 * time.Second
 )
@@ -28,13 +28,15 @@ func prepareTenfoldConnections(t *testing.T, r *run) load {
 // prepareTenfoldProduce offers large batches from a pool of connected clients. If all are busy, a new one connects.
 func prepareTenfoldProduce(t *testing.T, r *run) load {
 	w := newWriter(t, r, largeValue, true)
-	for _, client := range connectFleet(t, backlogProducers, func(int) (*kgo.Client, error) {
-		client := w.connect()
-		if !w.send(t.Context(), client) {
+	small := newWriter(t, r, smallValue, true)
+	pool := connectFleet(t, backlogProducers, func(int) (*kgo.Client, error) {
+		client := w.newTargetClient()
+		if !small.send(t.Context(), client) {
 			return client, errors.New("a producer could not write its first record")
 		}
 		return client, nil
-	}) {
+	})
+	for _, client := range pool {
 		w.idle <- client
 	}
 	return w.tenfold
@@ -44,8 +46,8 @@ func prepareTenfoldProduce(t *testing.T, r *run) load {
 func (w *writer) tenfold(ctx context.Context) (outcome, error) {
 	defer w.close()
 	peak := w.closedLoop(ctx, peakInFlight, peakTime)
-	if peak == 0 {
-		return outcome{}, errors.New("the node served no request, so it has no peak rate")
+	if deadline, _ := ctx.Deadline(); peak == 0 || time.Until(deadline) < 2*clientTimeout {
+		return outcome{}, errors.New("the node is too slow to measure its peak rate")
 	}
 	o := w.openLoop(ctx, 10*peak)
 	o.Peak = peak

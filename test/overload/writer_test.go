@@ -19,7 +19,8 @@ import (
 // maxClients bounds the connections of a writer.
 const maxClients = 10_000
 
-// writer sends single produce requests to partition 0 on the target, without metadata requests or retries.
+// writer sends single produce requests to the target, without metadata requests or retries. A request has one batch
+// for each partition.
 type writer struct {
 	*run
 	topicID [16]byte
@@ -47,7 +48,7 @@ func (w *writer) write(ctx context.Context) (acknowledged bool) {
 	select {
 	case client = <-w.idle:
 	default:
-		client = w.connect()
+		client = w.newTargetClient()
 	}
 	acknowledged = w.send(ctx, client)
 	if acknowledged && w.idle != nil {
@@ -58,22 +59,31 @@ func (w *writer) write(ctx context.Context) (acknowledged bool) {
 	return acknowledged
 }
 
-// connect returns a client that connects with its first request.
-func (w *writer) connect() *kgo.Client {
+// newTargetClient returns a client that connects with its first request.
+func (w *writer) newTargetClient() *kgo.Client {
 	return w.newClient(context.Background(), kgo.SeedBrokers(w.target.Addr))
 }
 
 func (w *writer) send(ctx context.Context, client *kgo.Client) (acknowledged bool) {
 	timestamp := w.acks.reserveTimestamps(1)
-	req := kmsg.NewPtrProduceRequest() // the client sets acks=all and the timeout
-	req.Topics = []kmsg.ProduceRequestTopic{{Topic: w.topic, TopicID: w.topicID,
-		Partitions: []kmsg.ProduceRequestTopicPartition{{Records: w.batch(timestamp)}}}}
+	batch := w.batch(timestamp)
+	topic := kmsg.ProduceRequestTopic{Topic: w.topic, TopicID: w.topicID}
+	for id := range int32(w.partitions) {
+		topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Partition: id, Records: batch})
+	}
+	req := kmsg.ProduceRequest{Topics: []kmsg.ProduceRequestTopic{topic}} // the client sets acks=all and the timeout
 	resp, err := req.RequestWith(ctx, client.SeedBrokers()[0])
-	if err != nil || resp.Topics[0].Partitions[0].ErrorCode != 0 {
+	if err != nil {
 		return false
 	}
-	w.acks.add(w.topic, ack{Offset: resp.Topics[0].Partitions[0].BaseOffset, Timestamp: timestamp})
-	return true
+	stored := 0
+	for _, p := range resp.Topics[0].Partitions {
+		if p.ErrorCode == 0 {
+			w.acks.add(w.topic, ack{p.Partition, p.BaseOffset, timestamp})
+			stored++
+		}
+	}
+	return stored == w.partitions
 }
 
 func (w *writer) batch(timestamp int64) []byte {
@@ -86,20 +96,21 @@ func (w *writer) batch(timestamp int64) []byte {
 	return encoded
 }
 
-// closedLoop keeps a number of requests in flight for some time, and returns the acknowledged requests per second.
+// closedLoop keeps a number of requests in flight for some time, and waits for the last ones. It returns the
+// acknowledged requests per second.
 func (w *writer) closedLoop(ctx context.Context, inFlight int, length time.Duration) float64 {
-	ctx, cancel := context.WithTimeout(ctx, length)
-	defer cancel()
-	return float64(sum(inFlight, func(int) (acknowledged int) {
-		for ctx.Err() == nil {
+	began := time.Now()
+	total := sum(inFlight, func(int) (acknowledged int) {
+		for time.Since(began) < length {
 			if w.write(ctx) {
 				acknowledged++
 			} else {
-				sleep(ctx, probeInterval)
+				sleep(ctx, retryInterval)
 			}
 		}
 		return acknowledged
-	})) / length.Seconds()
+	})
+	return float64(total) / time.Since(began).Seconds()
 }
 
 // close must not run during a write.
