@@ -16,8 +16,8 @@ const (
 	cgroupRoot = "/sys/fs/cgroup"
 	// quotaPeriod is in microseconds. It is the default of Linux and Kubernetes.
 	quotaPeriod = 100_000
-	// weight multiplies the default weight, so that a node gets its whole quota on a busy machine.
-	weight = 10
+	// These multiply the default weight. On a busy machine, a node must get its whole quota, and time to warm up.
+	limitedWeight, unlimitedWeight = 50, 5
 )
 
 // cgroup is a control group of version 1 or 2 with the CPU controller.
@@ -45,11 +45,7 @@ func newCgroup(t *testing.T) cgroup {
 	if g.v2 && strings.Contains(g.read(t, "cgroup.type"), "invalid") {
 		g.write(t, "cgroup.type", "threaded")
 	}
-	if g.v2 {
-		g.write(t, "cpu.weight", 100*weight)
-	} else {
-		g.write(t, "cpu.shares", 1024*weight)
-	}
+	g.setWeight(t, unlimitedWeight)
 	return g
 }
 
@@ -63,13 +59,23 @@ func (g cgroup) limit(t *testing.T, cores float64) {
 		g.write(t, "cpu.cfs_period_us", quotaPeriod)
 		g.write(t, "cpu.cfs_quota_us", quota)
 	}
+	g.setWeight(t, limitedWeight)
 }
 
 func (g cgroup) removeLimit(t *testing.T) {
+	g.setWeight(t, unlimitedWeight)
 	if g.v2 {
 		g.write(t, "cpu.max", "max")
 	} else {
 		g.write(t, "cpu.cfs_quota_us", -1)
+	}
+}
+
+func (g cgroup) setWeight(t *testing.T, timesDefault int) {
+	if g.v2 {
+		g.write(t, "cpu.weight", 100*timesDefault)
+	} else {
+		g.write(t, "cpu.shares", 1024*timesDefault)
 	}
 }
 

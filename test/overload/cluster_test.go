@@ -145,7 +145,9 @@ func (c *limitedCluster) warmUp(t *testing.T, length time.Duration) {
 	for _, w := range writers {
 		all.Go(func() {
 			defer w.close()
-			w.closedLoop(t.Context(), 1, length)
+			if w.closedLoop(t.Context(), 2, length) == 0 {
+				t.Errorf("%v acknowledged no write during the warm-up", w.target)
+			}
 		})
 	}
 	all.Wait()

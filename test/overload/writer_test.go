@@ -71,7 +71,7 @@ func (w *writer) send(ctx context.Context, client *kgo.Client) (acknowledged boo
 	for id := range int32(w.partitions) {
 		topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Partition: id, Records: batch})
 	}
-	req := kmsg.ProduceRequest{Topics: []kmsg.ProduceRequestTopic{topic}} // the client sets acks=all and the timeout
+	req := kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{topic}}
 	resp, err := req.RequestWith(ctx, client.SeedBrokers()[0])
 	if err != nil {
 		return false
