@@ -41,6 +41,7 @@ func openAdminPort(ctx context.Context, b *baseNode, dirs *disks, h roleHealth, 
 	}
 	port, err := admin.Open(ctx, admin.Options{
 		Address: c.AdminListener, Listen: b.opts.Network.Listen, Optional: b.opts.Properties[admin.ListenerKey] == "",
+		ListenIPv6: b.listeners.OpenIPv6Loopback, OftenTaken: b.opts.ForTests,
 		TokenFile: c.AdminTokenFile, WarnIfExposed: b.secrets.WarnIfExposed, Protection: b.protection,
 		Subject: fmt.Sprintf("node %d%s", c.NodeID, note), Metrics: b.metrics, Memory: b.decompression,
 		Spare: b.fds.CloseIdle, TLS: handshake,

@@ -51,6 +51,9 @@ type Options struct {
 	AcceptStrays bool
 	// AcceptLostLogs recreates partitions as empty if their log directory is not online at startup.
 	AcceptLostLogs bool
+	// ForTests makes a single node create the offsets topic during startup, so that the first consumer need not retry.
+	// It also removes the warning that the default admin port is taken.
+	ForTests bool
 	// ClusterID is the cluster id for new log directories; if it is empty, a random one is chosen. Log directories
 	// that already have an id keep it.
 	ClusterID string

@@ -53,9 +53,9 @@ func (s *brokerService) serve(ctx context.Context) error {
 		return err
 	}
 	var serving sync.WaitGroup
-	for _, l := range b.listeners.Clients() {
+	for _, l := range b.listeners.Clients().PerSocket() {
 		serving.Go(func() {
-			if err := s.server.Serve(l.Listener); !errors.Is(err, server.ErrClosed) {
+			if err := s.server.Serve(l); !errors.Is(err, server.ErrClosed) {
 				b.log.Error("listener failed", "listener", l.Name, "error", err)
 			}
 		})

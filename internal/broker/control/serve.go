@@ -14,9 +14,9 @@ import (
 // returned function closes the listeners.
 func Serve(s *server.Server, open listeners.Group, fail func(error)) (stop func(context.Context)) {
 	var serving sync.WaitGroup
-	for _, l := range open {
+	for _, l := range open.PerSocket() {
 		serving.Go(func() {
-			if err := s.Serve(l.Listener); !errors.Is(err, server.ErrClosed) {
+			if err := s.Serve(l); !errors.Is(err, server.ErrClosed) {
 				fail(fmt.Errorf("listener %s has failed: %w", l.Name, err))
 			}
 		})

@@ -30,8 +30,10 @@ type sockets struct {
 func (s *sockets) Probe(ctx context.Context, address string) error {
 	err := s.Network.Probe(ctx, address)
 	if holder := s.run.LockHolder(); holder != "" && errors.Is(err, syscall.EADDRINUSE) {
-		s.run.Skip("whether "+address+" is free", "it is in use, presumably by "+holder+", which has locked the "+
-			"log directory")
+		if !s.isSecondSocket(address) {
+			s.run.Skip("whether "+address+" is free", "it is in use, presumably by "+holder+", which has locked the "+
+				"log directory")
+		}
 	} else if err != nil {
 		return err
 	}
@@ -45,6 +47,17 @@ func (s *sockets) Probe(ctx context.Context, address string) error {
 		return &net.OpError{Op: "listen", Net: "tcp", Addr: at, Err: os.NewSyscallError("bind", syscall.EADDRINUSE)}
 	}
 	return nil
+}
+
+// isSecondSocket reports whether address is on ::1, and its port has been opened on 127.0.0.1. Startup does not need
+// such a socket.
+func (s *sockets) isSecondSocket(address string) bool {
+	at, err := netip.ParseAddrPort(address)
+	first := network.AsIPv4Loopback(at)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return err == nil && first != at &&
+		slices.ContainsFunc(s.opened, func(other *net.TCPAddr) bool { return other.String() == first.String() })
 }
 
 // Listen implements network.Network.

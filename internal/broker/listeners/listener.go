@@ -21,6 +21,7 @@ type Listener struct {
 
 	config       config.Listener
 	certificates *tlsListener // nil without TLS
+	ipv6Loopback net.Listener // nil unless Set.OpenIPv6Loopback has opened a second socket
 }
 
 func newListener(c config.Listener) *Listener {
@@ -64,6 +65,19 @@ func (g Group) Sockets() map[string]netip.AddrPort {
 	return sockets
 }
 
+// PerSocket returns each listener once for each of its open sockets.
+func (g Group) PerSocket() (all []server.Listener) {
+	for _, l := range g {
+		if l.Net != nil {
+			all = append(all, l.Listener)
+		}
+		if l.ipv6Loopback != nil {
+			all = append(all, l.onIPv6Loopback())
+		}
+	}
+	return all
+}
+
 // Duplicate duplicates the descriptors of the open sockets, so that a server can close them while the ports stay open.
 func (g Group) Duplicate(nw network.Network) (copies Group, err error) {
 	for _, l := range g {
@@ -71,7 +85,14 @@ func (g Group) Duplicate(nw network.Network) (copies Group, err error) {
 		if twin.Net, err = nw.Duplicate(l.Net); err != nil {
 			return nil, errors.Join(fmt.Errorf("listener %s: %w", l.Name, err), copies.Close())
 		}
+		twin.ipv6Loopback = nil
 		copies = append(copies, &twin)
+		if l.ipv6Loopback == nil {
+			continue
+		}
+		if twin.ipv6Loopback, err = nw.Duplicate(l.ipv6Loopback); err != nil {
+			return nil, errors.Join(fmt.Errorf("listener %s: %w", l.Name, err), copies.Close())
+		}
 	}
 	return copies, nil
 }
@@ -80,10 +101,7 @@ func (g Group) Duplicate(nw network.Network) (copies Group, err error) {
 // sockets that it serves.
 func (g Group) Close() error {
 	var errs []error
-	for _, l := range g {
-		if l.Net == nil {
-			continue
-		}
+	for _, l := range g.PerSocket() {
 		if err := l.Net.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
 			errs = append(errs, fmt.Errorf("close listener %s: %w", l.Name, err))
 		}

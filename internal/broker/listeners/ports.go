@@ -28,9 +28,9 @@ func (s *Set) CheckPorts(ctx context.Context) error {
 }
 
 // OpenClients opens the sockets of the client listeners, after [Set.LoadSecurity]. Nothing is accepted yet.
-func (s *Set) OpenClients(ctx context.Context) (err error) {
+func (s *Set) OpenClients(ctx context.Context) error {
 	for _, l := range s.clients {
-		if l.Net, err = s.opts.Network.Listen(ctx, addressOf(l.config)); err != nil {
+		if err := s.open(ctx, l); err != nil {
 			return fmt.Errorf("%w %s: %w", ErrOpen, l.Name, err)
 		}
 		l.Advertised = s.advertised(l.config, l.port())
@@ -40,15 +40,23 @@ func (s *Set) OpenClients(ctx context.Context) (err error) {
 
 // OpenController opens the controller's sockets. It runs before [Set.LoadSecurity], because the metadata log records
 // their ports, and so it knows only the static configs. Nothing is accepted yet.
-func (s *Set) OpenController(ctx context.Context) (err error) {
+func (s *Set) OpenController(ctx context.Context) error {
 	for _, c := range s.opts.Static.Controller().Listeners {
 		l := newListener(c)
-		if l.Net, err = s.opts.Network.Listen(ctx, addressOf(c)); err != nil {
+		if err := s.open(ctx, l); err != nil {
 			return fmt.Errorf("open the controller's listener %s: %w", l.Name, err)
 		}
 		l.Advertised = s.advertisedController(c, l.port())
 		s.controller = append(s.controller, l)
 	}
+	return nil
+}
+
+func (s *Set) open(ctx context.Context, l *Listener) (err error) {
+	if l.Net, err = s.opts.Network.Listen(ctx, addressOf(l.config)); err != nil {
+		return err
+	}
+	l.ipv6Loopback = s.OpenIPv6Loopback(ctx, l.Net)
 	return nil
 }
 

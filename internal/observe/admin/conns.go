@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tidemark/internal/base/locks"
+	"tidemark/internal/base/network"
 	"tidemark/vfs"
 )
 
@@ -35,15 +36,34 @@ type limitedListener struct {
 }
 
 func (l *limitedListener) Accept() (net.Conn, error) {
+	c, err := l.acceptFrom(l.Listener)
+	if err != nil {
+		return nil, err
+	}
+	return l.admit(c), nil
+}
+
+func (l *limitedListener) acceptFrom(socket net.Listener) (net.Conn, error) {
 	for {
-		c, err := l.Listener.Accept()
-		if err == nil {
-			return l.admit(c), nil
-		}
+		c, err := socket.Accept()
 		if !vfs.NoDescriptor(err) || !l.spare() {
-			return nil, err
+			return c, err
 		}
 	}
+}
+
+// ipv6Listener is the port's second socket, on ::1. It shares the limit of the first.
+type ipv6Listener struct {
+	net.Listener
+	limit *limitedListener
+}
+
+func (l *ipv6Listener) Accept() (net.Conn, error) {
+	c, err := l.limit.acceptFrom(l.Listener)
+	if err != nil {
+		return nil, err
+	}
+	return l.limit.admit(network.ReportIPv4Loopback(c)), nil
 }
 
 // admit adds a connection, and evicts another if the port is full. That takes at most evictAfter.

@@ -34,13 +34,17 @@ const (
 	scrapeTimeout = 3 * time.Second
 )
 
-// Options configure a [Port]. Only Address, TLS and TokenFile may be empty.
+// Options configure a [Port]. Only Address, ListenIPv6, TLS and TokenFile may be empty.
 type Options struct {
 	Address string // "" disables the port
 	// Listen opens the socket, and is needed only with an Address.
 	Listen func(ctx context.Context, address string) (net.Listener, error)
+	// ListenIPv6 opens a second socket on ::1 for one on 127.0.0.1, or returns nil. Its clients count as 127.0.0.1.
+	ListenIPv6 func(ctx context.Context, first net.Listener) net.Listener
 	// Optional is set if Address is the default. The node then runs without the port if it cannot be opened.
 	Optional bool
+	// OftenTaken is set if several nodes are expected to compete for an optional port, so that losing it is no warning.
+	OftenTaken bool
 	// TLS is nil for plain HTTP.
 	TLS Handshake
 	// TokenFile holds the token that clients must send.
@@ -92,7 +96,11 @@ func Open(ctx context.Context, o Options) (*Port, error) {
 	}
 	listener, err := o.Listen(ctx, o.Address)
 	if err != nil && o.Optional {
-		o.Logger.Warn("cannot open the default admin port, so the broker runs without one; set another address",
+		level := slog.LevelWarn
+		if o.OftenTaken {
+			level = slog.LevelInfo
+		}
+		o.Logger.Log(ctx, level, "cannot open the default admin port, so the broker runs without one; set another address",
 			"config", ListenerKey, "error", err)
 		return p, nil
 	}
@@ -103,17 +111,23 @@ func Open(ctx context.Context, o Options) (*Port, error) {
 	p.address = listener.Addr()
 	o.Logger.Info("admin port is open", "address", p.Address(), "paths", "/ /metrics /ready /live")
 	p.warnIfOpenToAll()
-	listener = &limitedListener{Listener: listener, spare: o.Spare, log: o.Logger}
-	if o.TLS != nil {
-		listener = &detectingListener{Listener: listener, handshake: o.TLS, log: o.Logger}
-	}
-	go func() {
-		err := p.server.Serve(listener)
-		if !errors.Is(err, http.ErrServerClosed) {
-			o.Logger.Error("admin port failed", "error", err)
+	limited := &limitedListener{Listener: listener, spare: o.Spare, log: o.Logger}
+	go p.serve(limited)
+	if o.ListenIPv6 != nil {
+		if second := o.ListenIPv6(ctx, listener); second != nil {
+			go p.serve(&ipv6Listener{Listener: second, limit: limited})
 		}
-	}()
+	}
 	return p, nil
+}
+
+func (p *Port) serve(listener net.Listener) {
+	if p.o.TLS != nil {
+		listener = &detectingListener{Listener: listener, handshake: p.o.TLS, log: p.o.Logger}
+	}
+	if err := p.server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
+		p.o.Logger.Error("admin port failed", "error", err)
+	}
 }
 
 func newPort(o Options) *Port {

@@ -55,6 +55,9 @@ func (p *Process) connect(r route, at netip.AddrPort) (net.Conn, error) {
 	if at.Addr().IsLoopback() {
 		source = loopback
 	}
+	if at.Addr() == netip.IPv6Loopback() {
+		source = at.Addr()
+	}
 	client, server := p.newConn(r, netip.AddrPortFrom(source, p.host.ephemeralPort())), open.owner.newConn(r, at)
 	client.peer, server.peer, client.dialed = server, client, true
 	open.backlog = append(open.backlog, server)

@@ -1,0 +1,58 @@
+package listeners
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+	"syscall"
+
+	"tidemark/internal/base/network"
+	"tidemark/internal/config"
+	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/serve/server"
+)
+
+// OpenIPv6Loopback opens the same port on ::1 for a socket on 127.0.0.1, because localhost usually resolves to both,
+// and some clients give up if the address that they try refuses. It returns nil for any other socket, and if ::1 is not
+// available.
+func (s *Set) OpenIPv6Loopback(ctx context.Context, first net.Listener) net.Listener {
+	bound := first.Addr().(*net.TCPAddr).AddrPort()
+	at := netip.AddrPortFrom(netip.IPv6Loopback(), bound.Port())
+	if bound.Addr().Unmap() != network.IPv4Loopback || s.isConfigured(at) {
+		return nil
+	}
+	second, err := s.opts.Network.Listen(ctx, at.String())
+	if errors.Is(err, syscall.EADDRINUSE) {
+		s.opts.Log.Warn("another program uses this port on ::1, so clients of localhost may reach that program: "+
+			"connect to 127.0.0.1, or choose another port", "address", first.Addr().String())
+	}
+	if err != nil {
+		return nil
+	}
+	return second
+}
+
+// isConfigured reports whether a listener or the admin port has an address, even if its socket is not open yet.
+func (s *Set) isConfigured(at netip.AddrPort) bool {
+	is := func(address string) bool {
+		other, err := netip.ParseAddrPort(address)
+		return err == nil && other == at
+	}
+	c := s.config()
+	return is(c.AdminListener) || slices.ContainsFunc(c.Listeners, func(l config.Listener) bool { return is(addressOf(l)) })
+}
+
+// onIPv6Loopback returns the listener as the server sees it on its second socket.
+func (l *Listener) onIPv6Loopback() server.Listener {
+	second := l.Listener
+	second.Net = l.ipv6Loopback
+	second.ReportIPv4 = true
+	if l.TLS != nil { // the handshake writes the client's address to the audit log
+		second.TLS = func(ctx context.Context, plain net.Conn) (net.Conn, protocol.Principal, error) {
+			return l.TLS(ctx, network.ReportIPv4Loopback(plain))
+		}
+	}
+	return second
+}
