@@ -84,9 +84,9 @@ func (b *Broker) start() error {
 	}
 	config := map[string]string{
 		"log.dirs": dir, "listeners": "PLAINTEXT://" + b.Addr(), "tidemark.admin.listener": "",
-		"group.initial.rebalance.delay.ms": "0",
 	}
 	maps.Copy(config, b.options.Config)
+	broker.RemoveGroupDelays(config)
 	serving, endFaults := context.WithCancel(context.Background())
 	intercept := func(next protocol.Handler, image func() *metadata.Image) protocol.Handler {
 		return &interceptor{next: next, image: image, faults: &b.faults, serving: serving}

@@ -8,8 +8,9 @@
 //		…
 //	}
 //
-// Topics are created on first use unless auto.create.topics.enable is false. A new consumer group does not wait for
-// more members (group.initial.rebalance.delay.ms is 0), which keeps tests fast.
+// Topics are created on first use unless auto.create.topics.enable is false. Groups rebalance without delay,
+// which keeps tests fast: group.initial.rebalance.delay.ms, group.consumer.assignment.interval.ms and their
+// counterparts for share and streams groups default to 0.
 //
 // To test how a program copes with failures, use [Broker.Inject] for error codes, delays and dropped connections, and
 // [Broker.Close] and [Broker.Restart] for an outage.

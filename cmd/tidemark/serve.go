@@ -84,6 +84,10 @@ For tests, --temporary creates the log directory and deletes it after shutdown. 
 which must not exist yet, or else a new directory in $TMPDIR. A crash or a second signal leaves
 it behind. With --stop-on-stdin and a pipe as stdin, the broker stops when its parent exits.
 
+With --test-defaults, groups rebalance without delay, internal topics have one partition, and a
+single node creates __consumer_offsets before it is ready. --temporary implies it, and also
+starts retention without the initial delay and syncs no files. Your own configs take precedence.
+
 Tidemark-specific configs:
 %s
 Exit status: 0 after a clean shutdown, 1 on an error. With --check: 0 if the node can start, 1
@@ -128,6 +132,7 @@ type serveOptions struct {
 	readOnly, acceptStrays      bool
 	acceptLostLogs, check       bool
 	temporary, stopOnStdin      bool
+	testDefaults                bool
 	dirs                        []string // arguments of --read-only
 	point                       logcmd.PointNumber
 	kafkaDefaults               bool // use Kafka's default log directory and listener
@@ -166,6 +171,7 @@ func serveCommand(env *cli.Env) *cobra.Command {
 	o.point.AddTo(cmd)
 	f.BoolVar(&o.check, "check", false, "report startup warnings and errors without starting or changing anything")
 	f.BoolVar(&o.temporary, "temporary", false, "create a new log directory, and delete it after shutdown")
+	f.BoolVar(&o.testDefaults, "test-defaults", false, "use defaults that keep tests fast; implied by --temporary")
 	f.BoolVar(&o.stopOnStdin, "stop-on-stdin", false, "shut down when stdin is closed or has input")
 	f.BoolVar(&o.acceptStrays, "accept-strays", false,
 		"rename partition directories that are not in the metadata to *-stray instead of refusing to start")
@@ -197,6 +203,7 @@ func serve(ctx context.Context, env *cli.Env, o serveOptions) error {
 	}
 	options := broker.Options{Properties: from.properties, LostGuards: from.lost, Logger: logger, LogLevel: level,
 		AcceptStrays: o.acceptStrays, AcceptLostLogs: o.acceptLostLogs, RestorePoint: int(o.point)}
+	o.adaptToTests(&options)
 	if o.readOnly {
 		if options.ReadOnly = o.dirs; len(o.dirs) == 0 {
 			options.ReadOnly = from.readOnlyDirs()

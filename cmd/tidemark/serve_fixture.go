@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -14,7 +15,9 @@ import (
 	"syscall"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/broker"
 	"tidemark/internal/config"
+	"tidemark/vfs"
 )
 
 // serveFixture is serve with --temporary or --stop-on-stdin, which the Python, npm and Java packages use.
@@ -37,6 +40,27 @@ func serveFixture(ctx context.Context, env *cli.Env, o serveOptions) (err error)
 		return nil
 	}
 	return err
+}
+
+// adaptToTests applies --test-defaults and --temporary to the options of a broker, below the user's configs.
+func (o serveOptions) adaptToTests(options *broker.Options) {
+	if !o.testDefaults && !o.temporary {
+		return
+	}
+	options.ForTests = true
+	props := map[string]string{
+		"offsets.topic.num.partitions":                 "1",
+		"transaction.state.log.num.partitions":         "1",
+		"share.coordinator.state.topic.num.partitions": "1",
+	}
+	if o.temporary {
+		// In a directory that is kept, retention would delete old records before a test could read them.
+		props["log.initial.task.delay.ms"] = "0"
+		options.FS = vfs.Unsynced()
+	}
+	maps.Copy(props, options.Properties)
+	broker.RemoveGroupDelays(props)
+	options.Properties = props
 }
 
 // cancelOnInput returns a context that ends when stdin has data or is closed. The kernel closes a pipe however the

@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/broker"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/must"
+	"tidemark/vfs"
 )
 
 func runFixture(t *testing.T, stdin io.Reader, out *lockedBuffer, args string) int {
@@ -30,6 +32,10 @@ func TestFixtureStopsOnInput(t *testing.T) {
 		eventually.True(t, "startup", func() bool { return strings.Contains(out.String(), "is ready") || len(status) > 0 })
 		if found := must.Value(filepath.Glob("*/meta.properties")); len(found) != 1 {
 			t.Fatalf("%s: want one log directory, found %q\n%s", args, found, out.String())
+		}
+		offsets := must.Value(filepath.Glob("*/__consumer_offsets-*"))
+		if len(offsets) != 1-kept {
+			t.Errorf("%s: the offsets topic has the partitions %q", args, offsets)
 		}
 		must.Value(io.WriteString(parent, "\n"))
 		if got, left := <-status, must.Value(os.ReadDir(".")); got != 0 || len(left) != kept {
@@ -85,4 +91,37 @@ func TestFixtureKeepsAReplacedDirectory(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	must.Value(os.Stat("data/orders-0"))
+}
+
+func TestTestDefaultsAreBelowTheUsersConfigs(t *testing.T) {
+	const (
+		delay      = "group.initial.rebalance.delay.ms"
+		interval   = "group.consumer.assignment.interval.ms"
+		partitions = "offsets.topic.num.partitions"
+		retention  = "log.initial.task.delay.ms"
+	)
+	file := filepath.Join(t.TempDir(), "server.properties")
+	must.Succeed(t, os.WriteFile(file, []byte(partitions+"=7\n"+delay+"=${env:DELAY}\n"), 0o600))
+	for _, c := range []struct {
+		o    serveOptions
+		want [4]string
+	}{
+		{serveOptions{stopOnStdin: true}, [4]string{}},
+		{serveOptions{testDefaults: true}, [4]string{"0", "0", "1", ""}},
+		{serveOptions{temporary: true}, [4]string{"0", "0", "1", "0"}},
+		{serveOptions{temporary: true, config: file, set: []string{interval + "=5", retention + "=6"}},
+			[4]string{"${env:DELAY}", "5", "7", "6"}},
+		{serveOptions{temporary: true, set: []string{"group.consumer.min.assignment.interval.ms=500"}},
+			[4]string{"0", "", "1", "0"}},
+	} {
+		options := broker.Options{Properties: must.Value(c.o.settings()).properties}
+		c.o.adaptToTests(&options)
+		props := options.Properties
+		if got := [4]string{props[delay], props[interval], props[partitions], props[retention]}; got != c.want {
+			t.Errorf("%+v: got %q, want %q", c.o, got, c.want)
+		}
+		if (options.FS == vfs.Unsynced()) != c.o.temporary || options.ForTests == c.o.stopOnStdin {
+			t.Errorf("%+v: the file system is %+v, and ForTests is %t", c.o, options.FS, options.ForTests)
+		}
+	}
 }

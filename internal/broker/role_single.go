@@ -105,6 +105,9 @@ func (r *singleRole) start(ctx context.Context) (err error) {
 	if err := r.service.serve(ctx); err != nil {
 		return err
 	}
+	if r.opts.ForTests {
+		r.service.api.CreateOffsetsTopic(ctx)
+	}
 	if err := r.service.startTiering(nil); err != nil {
 		return err
 	}

@@ -4,14 +4,6 @@
 const fs = require("node:fs");
 const path = require("node:path");
 
-const defaults = {
-  "tidemark.admin.listener": "", // its fixed port would collide
-  "group.initial.rebalance.delay.ms": 0,
-  "offsets.topic.num.partitions": 1,
-  "transaction.state.log.num.partitions": 1,
-  "share.coordinator.state.topic.num.partitions": 1,
-};
-
 /** Returns the path of the binary for this machine. */
 function binary() {
   const directory = path.join(__dirname, "bin");
@@ -39,10 +31,11 @@ function serve(directory, port, config) {
   if (port !== 0 && "listeners" in config) {
     throw new TypeError("give the port either as port or in the config listeners");
   }
-  const settings = Object.entries({ ...defaults, listeners: `PLAINTEXT://127.0.0.1:${port}`, ...config });
-  const options = settings.map(([key, value]) => setting(key, value));
+  // The admin port is off, because its fixed number would collide.
+  const settings = { "tidemark.admin.listener": "", listeners: `PLAINTEXT://127.0.0.1:${port}`, ...config };
+  const options = Object.entries(settings).map(([key, value]) => setting(key, value));
   // The slash keeps a space at the end of the name from being trimmed.
-  return ["serve", "--stop-on-stdin", `--data=${directory}/`, ...options];
+  return ["serve", "--stop-on-stdin", "--test-defaults", `--data=${directory}/`, ...options];
 }
 
 /**

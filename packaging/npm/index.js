@@ -1,17 +1,11 @@
 // A real Kafka broker for tests. index.d.ts describes the interface.
 "use strict";
 
-const net = require("node:net");
 const path = require("node:path");
-const { setTimeout: sleep } = require("node:timers/promises");
 const { serve } = require("./command.js");
 const { BrokerError, BrokerProcess, temporaryPath } = require("./process.js");
 
 const linesInError = 20;
-
-// Size, API key, version, correlation id, no client id, and the group "g".
-const findCoordinator = Buffer.from(["0000000d", "000a", "0000", "00000000", "ffff", "000167"].join(""), "hex");
-const coordinatorNotAvailable = 15;
 
 /** @type {typeof import("./index.d.ts").start} */
 async function start({ config = {}, directory: given, port = 0, timeout = 60_000, ...rest } = {}) {
@@ -31,11 +25,7 @@ async function start({ config = {}, directory: given, port = 0, timeout = 60_000
     const late = `was not ready within the timeout of ${timeout} ms`;
     throw failure(child, output === undefined ? late : `did not start (exit status ${status})`);
   }
-  const broker = running(child, address, directory);
-  if (!("listeners" in config)) {
-    await prepareGroups(broker.port);
-  }
-  return broker;
+  return running(child, address, directory);
 }
 
 /**
@@ -68,30 +58,6 @@ function running(child, address, directory) {
 function failure(child, what) {
   const lines = child.log().trimEnd().split("\n").slice(-linesInError);
   return new BrokerError([`the broker ${what}:`, ...lines].join("\n"));
-}
-
-/**
- * Has the broker create __consumer_offsets, if that takes no more than about a second. As in Kafka, the first request
- * for a coordinator does that and fails. A consumer would then log an error and pause.
- * @param {number} port
- * @returns {Promise<void>}
- */
-function prepareGroups(port) {
-  return new Promise((resolve) => {
-    let tries = 500;
-    const socket = net.connect(port, "127.0.0.1");
-    socket.setTimeout(1000, () => socket.destroy());
-    socket.on("error", () => {}).on("close", () => resolve());
-    socket.on("data", async (/** @type {Buffer} */ answer) => {
-      if (answer[9] !== coordinatorNotAvailable || --tries === 0) {
-        socket.destroy();
-        return;
-      }
-      await sleep(2);
-      socket.write(findCoordinator);
-    });
-    socket.write(findCoordinator);
-  });
 }
 
 module.exports = { BrokerError, start };

@@ -85,6 +85,20 @@ func (a *API) createMissing(c *call, request *kmsg.MetadataRequest) {
 	}
 }
 
+// CreateOffsetsTopic creates the offsets topic if it is missing, as the first request for a group's coordinator would.
+// It waits until that is over or ctx ends. A failure is only logged, because such a request tries again.
+func (a *API) CreateOffsetsTopic(ctx context.Context) {
+	if a.Metadata.Image().Topic(kafka.OffsetsTopic) != nil {
+		return
+	}
+	for _, end := range a.createAutomatic([]string{kafka.OffsetsTopic}, topicCreator{}, nil) {
+		select {
+		case <-end:
+		case <-ctx.Done():
+		}
+	}
+}
+
 // createAutomatic creates topics in the background, except those that are already being created. All creations have
 // finished once every returned channel is closed.
 func (a *API) createAutomatic(names []string, who topicCreator, quota controller.MutationQuota) []<-chan struct{} {

@@ -2,12 +2,8 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
-import socket
-import struct
 import tempfile
-import time
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -16,10 +12,6 @@ from tidemark_kafka._process import Process
 
 _READY = "tidemark is ready on "
 _LINES_IN_ERROR = 20
-
-# Size, API key, version, correlation id, no client id, and the group "g".
-_FIND_COORDINATOR = struct.pack(">ihhihh1s", 13, 10, 0, 0, -1, 1, b"g")
-_COORDINATOR_NOT_AVAILABLE = struct.pack(">h", 15)
 
 
 class BrokerError(RuntimeError):
@@ -51,7 +43,6 @@ class Broker:
         if directory == "":
             raise ValueError("directory is empty: give a path, or None for a temporary directory")
         self._options = _command.settings(config or {}, port)
-        self._plaintext = "listeners" not in (config or {})
         self._given = None if directory is None else Path(directory).absolute()
         self._timeout = timeout
         self._process: Process | None = None
@@ -92,8 +83,6 @@ class Broker:
             line = process.first_line(self._timeout)
             if line and line.startswith(_READY):
                 self._place = line.removeprefix(_READY).split(",")[0].strip(), directory
-                if self._plaintext:
-                    _prepare_groups(self.port)
                 self._running = True
                 return self
         finally:
@@ -125,16 +114,3 @@ class Broker:
 
     def _error(self, what: str) -> BrokerError:
         return BrokerError("\n".join([f"the broker {what}:", *self.log.splitlines()[-_LINES_IN_ERROR:]]))
-
-
-def _prepare_groups(port: int) -> None:
-    """Have the broker create __consumer_offsets, if that takes no more than about a second.
-
-    As in Kafka, the first request for a coordinator does that and fails. A consumer would then pause for a second.
-    """
-    with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port), timeout=1) as connection:
-        for _ in range(500):
-            connection.sendall(_FIND_COORDINATOR)
-            if connection.recv(1024)[8:10] != _COORDINATOR_NOT_AVAILABLE:
-                return
-            time.sleep(0.002)

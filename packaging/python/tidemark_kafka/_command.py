@@ -8,14 +8,6 @@ from pathlib import Path
 
 BINARY = str(Path(__file__).absolute().with_name("tidemark"))
 
-_DEFAULTS = {
-    "tidemark.admin.listener": "",  # its fixed port would collide
-    "group.initial.rebalance.delay.ms": "0",
-    "offsets.topic.num.partitions": "1",
-    "transaction.state.log.num.partitions": "1",
-    "share.coordinator.state.topic.num.partitions": "1",
-}
-
 
 def settings(config: Mapping[str, object], port: int) -> list[str]:
     """Return the options of `tidemark serve` for a config. They need no escapes, unlike a properties file."""
@@ -26,7 +18,8 @@ def settings(config: Mapping[str, object], port: int) -> list[str]:
             raise ValueError(f"give the directory as directory, not as the config {key}")
         if not key or "=" in key:
             raise ValueError(f"{key!r} is not the name of a config")
-    merged = {**_DEFAULTS, "listeners": f"PLAINTEXT://127.0.0.1:{port}", **config}
+    # The admin port is off, because its fixed number would collide.
+    merged = {"tidemark.admin.listener": "", "listeners": f"PLAINTEXT://127.0.0.1:{port}", **config}
     return [f"--set={key}={_text(key, value)}" for key, value in merged.items()]
 
 
@@ -45,7 +38,7 @@ def serve(directory: Path, options: list[str]) -> list[str]:
     if "," in str(directory):
         raise ValueError(f"Kafka would split the path {directory} at its comma: choose another directory, or TMPDIR")
     # The slash keeps a space at the end of the name from being trimmed.
-    return [BINARY, "serve", "--stop-on-stdin", f"--data={directory}/", *options]
+    return [BINARY, "serve", "--stop-on-stdin", "--test-defaults", f"--data={directory}/", *options]
 
 
 def environment() -> dict[str, str]:

@@ -36,7 +36,7 @@ final class BrokerProcess {
         this.temporary = temporary;
         // The slash keeps a space at the end of the name from being trimmed.
         List<String> command = new ArrayList<>(List.of(Binary.path().toString(), "serve", "--stop-on-stdin",
-            "--temporary=" + temporary, "--data=" + directory + "/"));
+            "--test-defaults", "--temporary=" + temporary, "--data=" + directory + "/"));
         command.addAll(options);
         ProcessBuilder builder = new ProcessBuilder(command);
         builder.environment().keySet().removeIf(name -> name.startsWith("KAFKA_") || name.startsWith("TIDEMARK_"));

@@ -63,12 +63,7 @@ public final class TidemarkBroker implements AutoCloseable {
 
     /** The options of a broker. One builder can start several brokers. */
     public static final class Builder {
-        private final Map<String, String> config = new TreeMap<>(Map.of(
-            "tidemark.admin.listener", "", // its fixed port would collide
-            "group.initial.rebalance.delay.ms", "0",
-            "offsets.topic.num.partitions", "1",
-            "transaction.state.log.num.partitions", "1",
-            "share.coordinator.state.topic.num.partitions", "1"));
+        private final Map<String, String> config = new TreeMap<>();
         private Path directory;
         private int port;
         private Duration timeout = Duration.ofMinutes(1);
@@ -117,6 +112,7 @@ public final class TidemarkBroker implements AutoCloseable {
             require(port == 0 || !config.containsKey("listeners"),
                 "give the port either with port() or in the config listeners");
             Map<String, String> all = new TreeMap<>(config);
+            all.putIfAbsent("tidemark.admin.listener", ""); // its fixed port would collide
             all.putIfAbsent("listeners", "PLAINTEXT://127.0.0.1:" + port);
             List<String> options = all.keySet().stream().map(key -> "--set=" + key + "=" + all.get(key)).toList();
             try {

@@ -50,6 +50,13 @@ def test_stop_twice_and_start_again() -> None:
         assert "orders" not in tool(broker, "kafka-topics", "--list")
 
 
+def test_a_kept_directory_has_the_defaults_for_tests(tmp_path: Path) -> None:
+    with Broker(directory=tmp_path) as broker:
+        assert [path.name for path in tmp_path.glob("__consumer_offsets-*")] == ["__consumer_offsets-0"]
+        shown = tool(broker, "kafka-configs", "--describe", "--all", "--broker", "1")
+    assert "group.initial.rebalance.delay.ms=0 sensitive" in shown
+
+
 def test_values_arrive_as_they_are() -> None:
     odd = "a=b \\n 'ü' \"$HOME\" `x` #!*"
     config = {"num.partitions": 3, "auto.create.topics.enable": False, "log.cleaner.min.cleanable.ratio": 0.25}
