@@ -32,6 +32,7 @@ type admissionQueue struct {
 	previousLeft bool               // the client of the previous waiter had left
 	polled       chan struct{}      // closed when the current poll ends; nil if nobody waits for one
 	lastDelay    time.Duration      // how long the previous poll took
+	runQueue     runQueueGauge
 }
 
 // poller is implemented by pollWaiter.
@@ -88,7 +89,7 @@ func (q *admissionQueue) sliceIsOpen(a applicant, now time.Time) bool {
 	if now.Before(q.sliceEnd) {
 		return true
 	}
-	if !a.justWoken || !runQueueIsShort() {
+	if !a.justWoken || !q.runQueue.isShort() {
 		return false
 	}
 	q.beginSlice(now, 0)
@@ -98,10 +99,13 @@ func (q *admissionQueue) sliceIsOpen(a applicant, now time.Time) bool {
 // shortRunQueue is the number of runnable goroutines that even a single thread gets through soon.
 const shortRunQueue = 8
 
-func runQueueIsShort() bool {
-	runnable := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}
-	metrics.Read(runnable)
-	return runnable[0].Value.Uint64() <= uint64(max(shortRunQueue, runtime.GOMAXPROCS(0)))
+// runQueueGauge reads the length of Go's run queue without allocating.
+type runQueueGauge [1]metrics.Sample
+
+func (g *runQueueGauge) isShort() bool {
+	g[0].Name = "/sched/goroutines/runnable:goroutines"
+	metrics.Read(g[:])
+	return g[0].Value.Uint64() <= uint64(max(shortRunQueue, runtime.GOMAXPROCS(0)))
 }
 
 // takeSlot waits for a slot, and reports whether the client is still there. It releases mu while it waits.

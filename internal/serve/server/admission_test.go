@@ -144,25 +144,25 @@ func TestDemandOfConnection(t *testing.T) {
 	type step struct {
 		used  time.Duration // in the previous turn
 		idle  bool
-		bytes int
+		bytes int64
 	}
 	short, long := step{used: minTimeSlice / 2, idle: true}, step{used: time.Second, idle: true}
-	backlog, large := step{used: minTimeSlice / 2}, step{idle: true, bytes: largeRequest + 1}
+	backlog, large := step{used: minTimeSlice / 2}, step{idle: true, bytes: smallFrame + 1}
 	for name, test := range map[string]struct {
 		steps []step
 		want  []demand
 	}{
-		"short requests":  {[]step{short, short}, []demand{light, light}},
-		"a single pause":  {[]step{short, long, short}, []demand{light, bursting, light}},
-		"long requests":   {[]step{long, long, long, short}, []demand{bursting, heavy, heavy, light}},
-		"a backlog":       {[]step{backlog, backlog, short}, []demand{bursting, heavy, light}},
-		"a large request": {[]step{short, large, short}, []demand{light, heavy, light}},
+		"short requests": {[]step{short, short}, []demand{light, light}},
+		"a few pauses":   {[]step{long, long, short, long}, []demand{light, light, light, light}},
+		"long requests":  {[]step{long, long, long, short}, []demand{light, light, heavy, light}},
+		"a backlog":      {[]step{backlog, backlog, short}, []demand{bursting, heavy, light}},
+		"a large frame":  {[]step{short, large, short}, []demand{light, heavy, light}},
 	} {
 		var current turn
 		var got []demand
 		for _, s := range test.steps {
 			current.lastUsed = current.start.Add(s.used)
-			current.demand = current.nextDemand(s.idle, s.bytes)
+			current.finish(s.idle, s.bytes)
 			got = append(got, current.demand)
 		}
 		if !slices.Equal(got, test.want) {

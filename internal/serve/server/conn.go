@@ -45,6 +45,7 @@ type conn struct {
 
 	receiving, sending progressTracker
 	largeResponses     atomic.Int32 // unsent responses charged to the memory budget; changed under mu
+	lastResponseBytes  atomic.Int64 // see admitRequest
 
 	// Only the reader uses these.
 	session        *sasl.Session // nil without SASL

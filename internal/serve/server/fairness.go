@@ -9,20 +9,21 @@ const (
 	minTimeSlice = 500 * time.Microsecond
 	maxTimeSlice = 10 * time.Millisecond
 
-	// A request above largeRequest bytes is expected to need more than minTimeSlice.
-	largeRequest = 64 << 10
+	// slowTurnsLimit is the number of long turns in a row that make a connection heavy. Turns are measured on the wall
+	// clock, so a few percent of the short ones look long because the operating system has paused the thread.
+	slowTurnsLimit = 3
 )
 
 // demand classifies a connection by the CPU time that it has asked for recently.
 type demand int
 
 const (
-	// light connections ended their last turn within minTimeSlice.
+	// light connections have had to wait for their clients, and their requests are small and quick.
 	light demand = iota
-	// bursting connections exceeded it once. That also happens to a light one if the process is paused during its turn,
-	// so they do not wait behind the heavy ones.
+	// bursting connections had another request ready when their last turn ended. That also happens to a light one if
+	// the process is paused, so they do not wait behind the heavy ones.
 	bursting
-	// heavy connections exceeded it at least twice in a row, or send a large request.
+	// heavy connections have a lasting backlog, frames above smallFrame, or requests that take longer than a turn.
 	heavy
 	demands
 )
@@ -58,20 +59,37 @@ func (l *listenerQueues) close() {
 
 // turn is the period in which a connection handles its pipelined requests without queueing again.
 type turn struct {
-	demand     demand
 	start, end time.Time
 	lastUsed   time.Time // when the last request in it was handled
+	demand     demand
+	slowTurns  int // how many turns in a row have taken longer than minTimeSlice
 }
 
-// nextDemand classifies the connection when its turn is over. idle says that it has had to wait for its client.
-func (t *turn) nextDemand(idle bool, requestBytes int) demand {
-	switch {
-	case requestBytes > largeRequest:
-		return heavy
-	case idle && t.lastUsed.Sub(t.start) <= minTimeSlice:
-		return light
+// finish classifies the connection for its next turn. idle says that it has had to wait for its client, and frameBytes
+// is the size of the next request or of the last response, whichever is larger.
+func (t *turn) finish(idle bool, frameBytes int64) {
+	if t.lastUsed.Sub(t.start) > minTimeSlice {
+		t.slowTurns++
+	} else {
+		t.slowTurns = 0
 	}
-	return min(t.demand+1, heavy)
+	switch {
+	case frameBytes > smallFrame || t.slowTurns >= slowTurnsLimit:
+		t.demand = heavy
+	case idle:
+		t.demand = light
+	default:
+		t.demand = min(t.demand+1, heavy)
+	}
+}
+
+// begin starts a turn in a queue's time slice. A light connection gets only a part of its queue's long slice.
+func (t *turn) begin(now time.Time, slice time.Duration) {
+	if t.demand == light {
+		slice = minTimeSlice
+	}
+	t.start = now
+	t.end = now.Add(slice)
 }
 
 // needsAdmission reports whether the connection's work waits in the listener's queues. The traffic between nodes never
@@ -90,15 +108,12 @@ func (c *conn) admitRequest(frame []byte) bool {
 	if !idle && now.Before(c.turn.end) {
 		return true
 	}
-	demand := c.turn.nextDemand(idle, len(frame))
+	c.turn.finish(idle, max(int64(len(frame)), c.lastResponseBytes.Load()))
+	queue := c.listener.queues.requests[c.turn.demand]
 	c.queued = queuedRequest{socket: c.socket, frame: frame}
-	length, ok := c.listener.queues.requests[demand].admit(applicant{justWoken: idle, client: &c.queued}, now)
+	slice, ok := queue.admit(applicant{justWoken: idle, client: &c.queued}, now)
 	c.queued = queuedRequest{}
-	if demand == light {
-		length = minTimeSlice
-	}
-	start := c.srv.opts.Now()
-	c.turn = turn{demand: demand, start: start, end: start.Add(length)}
+	c.turn.begin(c.srv.opts.Now(), slice)
 	return ok
 }
 

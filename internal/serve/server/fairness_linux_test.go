@@ -131,9 +131,16 @@ func TestLongQueueDelaysOnlyItsOwnWork(t *testing.T) {
 	heavyQueue := s.queuesOf(t, 0).requests[heavy]
 	release := hold(heavyQueue)
 
-	large.send(request(1, make([]byte, largeRequest)...))
+	large.send(request(1, make([]byte, smallFrame)...))
 	awaitWaiters(t, heavyQueue, 1)
 	small.expect(1, "small")
+	release()
+	large.receive()
+
+	// A client that reads much is heavy too, although its requests are small.
+	release = hold(heavyQueue)
+	large.send(request(2))
+	awaitWaiters(t, heavyQueue, 1)
 	release()
 	large.receive()
 }
