@@ -50,7 +50,7 @@ func (p *slowPoller) wait() {
 func (*slowPoller) close() {}
 
 func queueWithSlowPoller() (*admissionQueue, *slowPoller) {
-	p := new(slowPoller)
+	p := &slowPoller{now: time.Unix(0, 0)}
 	o := &Options{Now: func() time.Time { return p.now }, Metrics: noMetrics{}}
 	q := newAdmissionQueue(o, 1, minTimeSlice, maxTimeSlice)
 	q.poller = p
@@ -59,7 +59,7 @@ func queueWithSlowPoller() (*admissionQueue, *slowPoller) {
 
 // nextSlice ends the current slice, and returns the length of the one after a poll that takes delay.
 func nextSlice(q *admissionQueue, p *slowPoller, delay time.Duration) time.Duration {
-	p.now = q.sliceEnd
+	p.now = p.now.Add(maxTimeSlice)
 	p.delay = delay
 	slice, _ := q.admit(applicant{}, p.now)
 	return slice
@@ -118,16 +118,17 @@ func (c namedClient) hasLeft(time.Duration) bool { return c >= 'a' }
 func TestOrderOfWaiters(t *testing.T) {
 	for arrivals, want := range map[string]string{
 		"ABCD":    "ABCD",
-		"abCDE":   "abECD",
-		"AbCdEFG": "AbGCdFE",
+		"abCDEFG": "abGFCDE",
+		"AbCdEFG": "AbGFCdE",
 		"abc":     "abc",
 	} {
-		q, _ := queueWithSlowPoller()
+		q, p := queueWithSlowPoller()
 		for _, name := range []byte(arrivals) {
 			q.waiting = append(q.waiting, &admissionWaiter{applicant: applicant{client: namedClient(name)}})
 		}
 		var got []byte
 		for len(q.waiting) > 0 {
+			p.now = p.now.Add(newestFirstFor * 2 / 5)
 			w := q.nextWaiter()
 			got = append(got, byte(w.client.(namedClient)))
 			if w.left != w.client.hasLeft(0) {
