@@ -41,7 +41,8 @@ func (s *Set) isConfigured(at netip.AddrPort) bool {
 		return err == nil && other == at
 	}
 	c := s.config()
-	return is(c.AdminListener) || slices.ContainsFunc(c.Listeners, func(l config.Listener) bool { return is(addressOf(l)) })
+	return is(c.AdminListener) ||
+		slices.ContainsFunc(c.Listeners, func(l config.Listener) bool { return is(addressOf(l)) })
 }
 
 // onIPv6Loopback returns the listener as the server sees it on its second socket.
