@@ -10,11 +10,12 @@ SOAKTIME  ?= 1h
 CLASS     := .
 STAGE     := .
 CLUSTER   := Kafka|Tidemark|mixed
+RUN       := overlay mac tmpfs
 
 SUITES := quick unit sim compat process smoke race
 VERSION_PARTS := versions-early versions-3 versions-4
 PARTS  := live newest interop clusters faults day overload soak power $(VERSION_PARTS) packages guest builds fuzz \
-  seeds overlaps models histories upstream mutants race
+  seeds overlaps models histories upstream mutants race portable
 .PHONY: $(addprefix suite-,$(SUITES)) $(addprefix part-,$(PARTS))
 
 # TIDEMARK_SEED selects the cases of random tests, and TIDEMARK_SCALE multiplies their number; see test/harness/trial.
@@ -146,6 +147,9 @@ part-guest: dist
 
 part-builds: dist cross
 	$(GOTEST) -tags dist -run $(REBUILDS) ./test/dist
+
+part-portable:
+	@failed=0; for run in $(RUN); do tools/portable $$run $(PACKAGES) || failed=1; done; exit $$failed
 
 part-fuzz:
 	tools/fuzz $(FUZZTIME)
