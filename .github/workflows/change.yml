@@ -1,4 +1,5 @@
-# Checks each change with .ci/run. The seed is fixed, so a failure belongs to the change.
+# Checks each change with .ci/run, and with the quick tests on other platforms. The seed is fixed, so a failure belongs
+# to the change.
 name: Change
 
 on:
@@ -19,4 +20,23 @@ jobs:
     with:
       arguments: ci
       seed: "1"
-      minutes: 60
+      minutes: 120 # a runner may have two cores and no caches
+
+  quick:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-latest, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 60
+    env:
+      TIDEMARK_SEED: "1"
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          check-latest: true
+      - run: make build test

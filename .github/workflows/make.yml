@@ -54,6 +54,8 @@ jobs:
         run: |
           git config --global --add safe.directory "$PWD" # the checkout belongs to a user outside the container
           git config --global --add safe.directory "$PWD/.git" # for tests that clone the checkout
+          export TMPDIR=$RUNNER_TEMP/tmp # /tmp is on overlayfs, where Tidemark does not use syncfs
+          mkdir -m 1777 "$TMPDIR"
           export TIDEMARK_SEED=${SEED:-$((RANDOM * 32768 + RANDOM + 1))}
           echo "To repeat this run: TIDEMARK_SEED=$TIDEMARK_SEED make $ARGUMENTS" | tee -a "$GITHUB_STEP_SUMMARY"
           xargs make <<<"$ARGUMENTS"
