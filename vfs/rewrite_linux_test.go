@@ -41,6 +41,10 @@ func TestRewriterAndHoldInodeOnARealFile(t *testing.T) {
 	if got, err := os.ReadFile(name); !bytes.HasPrefix(got, data) {
 		t.Errorf("the content has changed (%v)", err)
 	}
+	name, err = filepath.EvalSymlinks(name) // as the kernel shows it
+	if err != nil {
+		t.Fatal(err)
+	}
 	isMapped := func() bool {
 		mappings, _ := os.ReadFile("/proc/self/maps")
 		return bytes.Contains(mappings, []byte(name))
