@@ -14,24 +14,34 @@ import (
 	"tidemark/vfs"
 )
 
-// DiskDir creates a directory on a real disk, because the temporary directory may be in memory, where files never
-// get cold.
+// DiskDir creates a directory whose files can be evicted. The temporary directory may be on tmpfs, or on an overlay of
+// it, where files never get cold.
 func DiskDir(t *testing.T) string {
 	t.Helper()
-	for _, parent := range []string{os.TempDir(), ".", "/var/tmp"} {
-		var fs unix.Statfs_t
-		if err := unix.Statfs(parent, &fs); err != nil || fs.Type == unix.TMPFS_MAGIC || fs.Type == unix.RAMFS_MAGIC {
-			continue
-		}
+	for _, parent := range []string{os.TempDir(), must.Value(os.Getwd()), "/var/tmp"} {
 		dir, err := os.MkdirTemp(parent, "cold-*.test")
 		if err != nil {
 			continue
 		}
 		t.Cleanup(func() { _ = os.RemoveAll(dir) })
-		return dir
+		if canEvict(t, dir) {
+			return dir
+		}
 	}
-	t.Fatal("no folder on a disk can be written: set TMPDIR to one")
+	t.Fatal("no directory on a disk can be written: set TMPDIR to one")
 	return ""
+}
+
+// canEvict reports whether a file in dir loses any pages. The kernel may keep a few that are in use.
+func canEvict(t *testing.T, dir string) bool {
+	t.Helper()
+	const pages = 256
+	size := pages * os.Getpagesize()
+	f := must.Value(os.CreateTemp(dir, ""))
+	defer f.Close()
+	must.Value(f.Write(make([]byte, size)))
+	must.Succeed(t, f.Sync(), unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), os.Remove(f.Name()))
+	return Count(t, f.Fd(), size) < pages
 }
 
 // Drop makes a file of n bytes cold.

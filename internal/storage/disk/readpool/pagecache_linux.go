@@ -23,20 +23,28 @@ func Resident(fd uintptr, pos, n int64) bool {
 		in.Off, in.Len = uint64(pos), uint64(n)
 		err := unix.Cachestat(uint(fd), &in, &out, 0)
 		if err == nil && out.Cache == 0 { // on overlayfs, only mincore sees the pages of the underlying file
-			pages, err := filecache.Residency(fd, pos, n)
-			return err == nil && !slices.Contains(pages, 0)
+			return residentByMincore(fd, pos, n)
 		}
 		if err == nil {
 			return out.Cache >= uint64((pos+n-1)/pageSize-pos/pageSize+1)
 		}
 		noCachestat.Store(err == unix.ENOSYS)
 	}
-	return probe(fd, pos) && probe(fd, pos+n-1)
+	err := probe(fd, pos)
+	if err == unix.EOPNOTSUPP { // as on overlayfs
+		return residentByMincore(fd, pos, n)
+	}
+	return err != unix.EAGAIN && probe(fd, pos+n-1) != unix.EAGAIN
 }
 
-// probe reports whether the page at a position is in memory.
-func probe(fd uintptr, pos int64) bool {
+func residentByMincore(fd uintptr, pos, n int64) bool {
+	pages, err := filecache.Residency(fd, pos, n)
+	return err == nil && !slices.Contains(pages, 0)
+}
+
+// probe returns EAGAIN if the page at a position is not in memory.
+func probe(fd uintptr, pos int64) error {
 	var b [1]byte
 	_, err := unix.Preadv2(int(fd), [][]byte{b[:]}, pos, unix.RWF_NOWAIT)
-	return err != unix.EAGAIN
+	return err
 }
