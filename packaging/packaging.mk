@@ -9,7 +9,7 @@ PYTHON_TOOLS   := $(TOOLS)/python/installed
 NODE_TOOLS     := $(TOOLS)/node/installed
 JAVA_TOOLS     := $(TOOLS)/java/installed
 JAVA_SOURCES   := packaging/java test/dist/testdata/maven $(wildcard test/upstream/java)
-PYTHON_SOURCES := packaging/python/tidemark_kafka test/dist/testdata/python test/dist/guest/testdata
+PYTHON_SOURCES := packaging/python/tidemark_kafka test/dist/testdata/python test/dist/guest/testdata test/overload/testdata
 
 dist: ## build the archives, the packages and the image into dist/; VERSION=1.2.3 sets the version, DISTFLAGS=-h lists options
 	CGO_ENABLED=0 $(GO) -C tools/dist build -trimpath -buildvcs=false -o ../../bin/dist .

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"tidemark/test/harness/must"
 )
@@ -79,12 +80,13 @@ func (g cgroup) setWeight(t *testing.T, timesDefault int) {
 	}
 }
 
-// throttledPeriods returns the number of periods in which the processes have used up their quota.
-func (g cgroup) throttledPeriods(t *testing.T) (periods int) {
+// throttled returns the total length of the periods in which the processes have used up their quota.
+func (g cgroup) throttled(t *testing.T) time.Duration {
+	var periods int
 	_, rest, _ := strings.Cut(g.read(t, "cpu.stat"), "nr_throttled ")
 	_, err := fmt.Sscan(rest, &periods)
 	must.Succeed(t, err)
-	return periods
+	return time.Duration(periods) * quotaPeriod * time.Microsecond
 }
 
 func (g cgroup) read(t *testing.T, file string) string {

@@ -4,9 +4,9 @@ package overload
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -16,31 +16,51 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/test/harness/cluster"
 	"tidemark/test/harness/must"
+	"tidemark/test/harness/scraper"
 )
 
-// stepAsideMessage is in the line that Tidemark logs when it steps aside.
-const stepAsideMessage = "this broker steps aside"
-
-// disruptions counts the changes to a cluster. They are read from files after the load, so none is missed.
+// disruptions counts the changes to a cluster. They are read from the metadata log and from counters after the load,
+// so none is missed.
 type disruptions struct {
-	Fencings, StepAsides int
-	ControllerChanges    int // elections, even if the same node wins again
-	LeaderChanges        int // including those to no leader
+	Fencings          int // except those of a broker that the test has restarted
+	StepAsides        int
+	ControllerChanges int // elections, even if the same node wins again
+	LeaderChanges     int // including those to no leader
 }
 
-// observation is the position in the metadata log and in each node's output.
+// observation is the state from which disruptions are counted.
 type observation struct {
 	metadataEnd int64
-	outputBytes map[*cluster.Node]int
+	stepAsides  int
 }
 
 func (c *limitedCluster) observe(t *testing.T) observation {
 	_, records := c.committedMetadata(t)
-	o := observation{metadataEnd: int64(len(records)), outputBytes: map[*cluster.Node]int{}}
-	for _, n := range c.Nodes() {
-		o.outputBytes[n] = len(n.History())
+	return observation{metadataEnd: int64(len(records)), stepAsides: c.stepAsides(t)}
+}
+
+// stepAsides returns the total of the running brokers. Kafka never steps aside.
+func (c *limitedCluster) stepAsides(t *testing.T) (total int) {
+	const metric = "tidemark_step_asides_total"
+	for _, n := range c.Brokers {
+		if n.Program != cluster.Go || !n.Running() {
+			continue
+		}
+		cluster.Retry(t, "the metrics of "+n.String(), func(ctx context.Context) error {
+			_, text, err := n.Get(ctx, "/metrics")
+			if err != nil {
+				return err
+			}
+			page, err := scraper.Parse(text)
+			count, ok := page.Samples[metric]
+			if !ok {
+				return errors.Join(err, errors.New(metric+" is missing"))
+			}
+			total += int(count)
+			return nil
+		})
 	}
-	return o
+	return total
 }
 
 // committedMetadata returns the active controller and the committed records of its log, which begin at offset 0.
@@ -64,23 +84,16 @@ func (c *limitedCluster) committedMetadata(t *testing.T) (active *cluster.Node, 
 	return active, records
 }
 
-// disruptionsSince also logs each disruption, except the leader changes.
-func (c *limitedCluster) disruptionsSince(t *testing.T, before observation) disruptions {
-	_, records := c.committedMetadata(t)
-	d := countInMetadata(t, records, before.metadataEnd)
-	for _, n := range c.Nodes() {
-		for line := range strings.Lines(n.History()[before.outputBytes[n]:]) {
-			if strings.Contains(line, stepAsideMessage) {
-				t.Logf("%v: %s", n, strings.TrimSpace(line))
-				d.StepAsides++
-			}
-		}
-	}
+// disruptionsSince also logs the time of each fencing and controller change.
+func (r *run) disruptionsSince(t *testing.T, before observation) disruptions {
+	_, records := r.committedMetadata(t)
+	d := countInMetadata(t, records, before.metadataEnd, r.restarted)
+	d.StepAsides = r.stepAsides(t) - before.stepAsides
 	return d
 }
 
 // countInMetadata counts the changes from an offset on. The earlier records supply the leaders at that point.
-func countInMetadata(t *testing.T, records []*kgo.Record, from int64) (d disruptions) {
+func countInMetadata(t *testing.T, records []*kgo.Record, from int64, restarted *cluster.Node) (d disruptions) {
 	type partition struct {
 		topic kafka.UUID
 		id    int32
@@ -100,8 +113,11 @@ func countInMetadata(t *testing.T, records []*kgo.Record, from int64) (d disrupt
 		must.Succeed(t, err)
 		switch r := decoded.Body.(type) {
 		case *metadata.BrokerRegistrationChangeRecord:
-			if counts && r.Fenced == metadata.Fence {
-				t.Logf("%s: broker %d was fenced", at, r.BrokerID)
+			if !counts || r.Fenced != metadata.Fence {
+				continue
+			}
+			t.Logf("%s: broker %d was fenced", at, r.BrokerID)
+			if restarted == nil || r.BrokerID != restarted.ID {
 				d.Fencings++
 			}
 		case *metadata.PartitionRecord:

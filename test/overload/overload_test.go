@@ -74,7 +74,7 @@ type scenario struct {
 	name       string
 	work       string // the unit of its useful work
 	partitions int
-	// prepare runs without quotas. It may stop a broker, which then starts again during the load.
+	// prepare runs without quotas.
 	prepare func(*testing.T, *run) load
 }
 

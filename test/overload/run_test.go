@@ -19,6 +19,7 @@ type run struct {
 	topic      string        // the target leads all its partitions
 	partitions int
 	acks       *ackLog
+	restarted  *cluster.Node // if set, the scenario has stopped this broker, and it starts again during the load
 }
 
 func newRun(t *testing.T, c *limitedCluster, target *cluster.Node, name string, partitions int) *run {
@@ -45,7 +46,7 @@ func measure(t *testing.T, c *limitedCluster, s scenario) result {
 
 	before := c.observe(t)
 	res := r.applyLoad(t, clients, probe)
-	res.disruptions = c.disruptionsSince(t, before)
+	res.disruptions = r.disruptionsSince(t, before)
 
 	for _, topic := range []string{r.topic, probe.topic} {
 		r.acks.verify(t, c, topic)
@@ -57,8 +58,7 @@ func measure(t *testing.T, c *limitedCluster, s scenario) result {
 // applyLoad keeps the quotas until the cluster has recovered.
 func (r *run) applyLoad(t *testing.T, clients load, probe *probe) result {
 	res := result{CPU: *cpuFlag, Date: time.Now().UTC().Format(time.DateOnly)}
-	stopped := slices.IndexFunc(r.Brokers, func(n *cluster.Node) bool { return !n.Running() })
-	throttledBefore := r.cgroups[r.target].throttledPeriods(t)
+	throttledBefore := r.cgroups[r.target].throttled(t)
 	r.limit(t)
 	defer r.removeLimits(t)
 	defer r.startProfile(t)()
@@ -75,10 +75,10 @@ func (r *run) applyLoad(t *testing.T, clients load, probe *probe) result {
 		res.Recovery, res.Recovered = r.awaitRecovery(t.Context(), loadEnd, probe.topic)
 		done <- err
 	}()
-	if stopped >= 0 {
-		r.startStopped(t, r.Brokers[stopped])
+	if r.restarted != nil {
+		r.startStopped(t, r.restarted)
 	}
 	must.Succeed(t, <-done)
-	res.Throttled = time.Duration(r.cgroups[r.target].throttledPeriods(t)-throttledBefore) * quotaPeriod * time.Microsecond
+	res.Throttled = r.cgroups[r.target].throttled(t) - throttledBefore
 	return res
 }

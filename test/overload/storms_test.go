@@ -43,18 +43,18 @@ func split(clients int) (franzGo, librdkafka int) { return clients - clients/25,
 // prepareReconnect stops the leader of many producers. Each of them then writes one record within a second, for which
 // it has to find the new leader, which is the target. Meanwhile, the old leader starts again.
 func prepareReconnect(t *testing.T, r *run) load {
-	restarted := r.Broker(r.brokersFrom(r.target)[1])
-	r.MoveReplicas(t, r.topic, slices.Repeat([][]int32{r.brokersFrom(restarted, r.target)}, r.partitions)...)
+	r.restarted = r.Broker(r.brokersFrom(r.target)[1])
+	r.MoveReplicas(t, r.topic, slices.Repeat([][]int32{r.brokersFrom(r.restarted, r.target)}, r.partitions)...)
 	r.ElectPreferred(t, r.topic)
 	franzGo, librdkafka := split(*clientsFlag)
 	others := r.startLibrdkafka(t, librdkafkaLoad{Kind: "produce", Clients: librdkafka, Records: 1}, smallValue)
 	producers := r.connectProducers(t, franzGo, kgo.DisableIdempotentWrite())
 
-	restarted.Stop(t)
+	r.restarted.Stop(t)
 	cluster.Retry(t, "the fencing that ends the shutdown", func(ctx context.Context) error {
 		m, err := r.target.Metadata(ctx)
 		if err == nil && slices.ContainsFunc(m.Brokers, func(b kmsg.MetadataResponseBroker) bool {
-			return b.NodeID == restarted.ID
+			return b.NodeID == r.restarted.ID
 		}) {
 			return errors.New("the broker is still live")
 		}

@@ -29,6 +29,7 @@ var (
 		{"probe's median, s", func(r result) string { return fmt.Sprintf("%.2f", r.ProbeMedian.Seconds()) }},
 		{"probe's longest, s", func(r result) string { return fmt.Sprintf("%.1f", r.ProbeLongest.Seconds()) }},
 		{"recovery, s", recoveryCell},
+		{"throttled, s", func(r result) string { return fmt.Sprintf("%.0f", r.Throttled.Seconds()) }},
 	}
 	workColumns = []column{{"useful work", func(r result) string { return fmt.Sprint(r.Work) }}}
 	rateColumns = []column{
