@@ -9,11 +9,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"tidemark/internal/observe/why"
+	"tidemark/test/harness/pagecache"
 )
 
 func TestColdCache(t *testing.T) {
 	play(t, []scenario{{"cold-cache", "of its indexes", both, func(w *fixture) {
-		w.dir = diskDir(w)
+		w.dir = pagecache.DiskDir(w.T)
 		w.create(1, hourly)
 		w.writeAged(5*kib, day, day, day, 0)
 		w.question.Area = why.Lookups
@@ -32,16 +33,4 @@ func TestColdCache(t *testing.T) {
 			}
 		}
 	}}})
-}
-
-// diskDir returns a directory whose pages can leave the cache, which those of a tmpfs cannot.
-func diskDir(w *fixture) string {
-	var stat unix.Statfs_t
-	if w.must(unix.Statfs(w.dir, &stat)); stat.Type != unix.TMPFS_MAGIC {
-		return w.dir
-	}
-	dir, err := os.MkdirTemp("/var/tmp", "tidemark-why")
-	w.must(err)
-	w.Cleanup(func() { w.must(os.RemoveAll(dir)) })
-	return dir
 }

@@ -26,7 +26,7 @@ func TestOrdinaryDay(t *testing.T) {
 	var names []string
 	var results []day.Result
 	measure := func(t *testing.T, nodes []cluster.Program, binary string) (violations error) {
-		disk := must.Value(filepath.Abs(pagecache.DiskDir(t)))
+		disk := pagecache.DiskDir(t)
 		c := cluster.New(t, cluster.Options{Combined: nodes, Measured: true, Proxied: true,
 			Settings: map[string]string{"initial.broker.registration.timeout.ms": fmt.Sprint(slowestStart.Milliseconds())}})
 		for _, n := range c.Brokers {

@@ -23,13 +23,6 @@ import (
 	"tidemark/test/harness/pagecache"
 )
 
-// diskDir avoids the default temporary directory, which may be a tmpfs, whose pages cannot be evicted.
-func diskDir(t *testing.T) string {
-	dir := must.Value(os.MkdirTemp("/var/tmp", "tidemark-cache"))
-	t.Cleanup(func() { must.Succeed(t, os.RemoveAll(dir)) })
-	return dir
-}
-
 func (n *runningNode) eachIndex(visit func(*os.File)) {
 	for _, name := range must.Value(filepath.Glob(n.dir + "/t-0/0*index")) {
 		f := must.Value(os.Open(name))
@@ -51,7 +44,7 @@ func (n *runningNode) cachedIndexPages() (count int) {
 }
 
 func TestIndexPaddingIsNeitherCountedNorRead(t *testing.T) {
-	n := startNode(t, diskDir(t), nil, "")
+	n := startNode(t, pagecache.DiskDir(t), nil, "")
 	must.Succeed(t, n.write(workload{11, 5000, 6000}))
 	n.expect(n.log("cache"), " 80 B  100.0% resident", " 120 B  100.0% resident")
 	n.expect(n.log("ls --json"), `"indexSizeBytes":200,`)
@@ -139,7 +132,7 @@ func TestIndexAdviceWorksOnARunningBroker(t *testing.T) {
 			"segment.index.bytes=10485760", large, fewer},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := startNode(t, diskDir(t), c.properties, hourly+c.configs)
+			n := startNode(t, pagecache.DiskDir(t), c.properties, hourly+c.configs)
 			before := n.measure(c.workload)
 			n.evictIndexes()
 			a := n.advice("cache")

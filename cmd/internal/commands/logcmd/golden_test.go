@@ -62,7 +62,7 @@ func checkJSONLines(t *testing.T, what, out string) {
 
 // TestLogWrongInput checks that each bad argument gives status 2 and a message that names it.
 func TestLogWrongInput(t *testing.T) {
-	dir := golden.Load(t, "01-seed-demo").TreePath(t, golden.Dir0)
+	dir := golden.Load(t, "01-seed-demo").CopyDir(t, golden.Dir0)
 	empty, missing := t.TempDir(), filepath.Join(t.TempDir(), "missing")
 	for _, c := range []struct{ args, names string }{
 		{"ls " + missing, missing}, {"ls " + empty, empty}, {"verify " + missing, missing},

@@ -102,7 +102,7 @@ func TestGroupInRemoteStorageHasLostNothing(t *testing.T) {
 
 func TestGroupsOfSeveralReplicas(t *testing.T) {
 	c := golden.Load(t, "13-data")
-	whole, lagging := c.TreePath(t, golden.Data), c.CopyDir(t, golden.Data)
+	whole, lagging := c.CopyDir(t, golden.Data), c.CopyDir(t, golden.Data)
 	if err := os.Truncate(filepath.Join(lagging, "__consumer_offsets-0", "00000000000000000000.log"), 2000); err != nil {
 		t.Fatal(err)
 	}

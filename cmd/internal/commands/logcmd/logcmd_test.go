@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -83,11 +84,14 @@ func TestLogReportCommand(t *testing.T) {
 	if at := outside.FindString(text); at != "" {
 		t.Errorf("the page asks for something: %q", at)
 	}
-	for _, want := range []string{"wrong-checksum", "03-out-of-order-0", "out of order", "prefers-color-scheme", "</html>",
-		"resident"} {
+	for _, want := range []string{"wrong-checksum", "03-out-of-order-0", "out of order", "prefers-color-scheme",
+		"</html>"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is not in the page", want)
 		}
+	}
+	if got, want := strings.Contains(text, "resident"), runtime.GOOS == "linux"; got != want {
+		t.Errorf("the page has figures of the page cache: got %v, want %v", got, want)
 	}
 	if strings.Contains(text, "NaN") || strings.Contains(text, "ZgotmplZ") {
 		t.Error("the page has a number or text that came out wrong")

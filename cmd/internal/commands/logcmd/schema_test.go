@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -89,9 +90,12 @@ func TestLogSchema(t *testing.T) {
 			"ls", "ls --sort size", "find --time 0 --explain", "find --offset 3 --explain", "find --time max", "cat --control",
 			"find --time latest", "find --time 0 --nearest", "histogram",
 			"verify", "repair", "stats", "txns", "groups", "cache", "export -o " + t.TempDir(),
-			"export --format parquet -o " + t.TempDir(), "top", "diff " + dir, "summarize", "index",
+			"export --format parquet -o " + t.TempDir(), "top", "diff DIR", "summarize", "index",
 		} {
 			words := strings.Fields(command)
+			if i := slices.Index(words, "DIR"); i >= 0 {
+				words[i] = dir
+			}
 			out, errs, _ := call(t, slices.Concat([]string{"log"}, words, []string{"--json", dir})...)
 			names := written[words[0]]
 			if names == nil {
@@ -110,6 +114,9 @@ func TestLogSchema(t *testing.T) {
 				namesIn(v, names)
 			}
 		}
+	}
+	if runtime.GOOS != "linux" { // only Linux shows which pages are cached
+		delete(documented["cache"], "strip")
 	}
 	for command, names := range written {
 		for name := range names {

@@ -23,8 +23,8 @@ func expectWhy(t *testing.T, line string, status int, stdout, stderr string) {
 }
 
 func TestWhyOnDirectories(t *testing.T) {
-	node := golden.Load(t, "13-data").TreePath(t, golden.Data)
-	damaged := golden.Load(t, "10-crash-flip-last-segment").TreePath(t, golden.Before)
+	node := golden.Load(t, "13-data").CopyDir(t, golden.Data)
+	damaged := golden.Load(t, "10-crash-flip-last-segment").CopyDir(t, golden.Before)
 	expectWhy(t, node, 0, "", "A directory does not show ACL denials")
 	expectWhy(t, node+"/t-a-0", 0, "Topic t-a has", " in 1 partition")
 	expectWhy(t, "--json "+node, 0, `{"type":"summary","partitions":7,"groups":4,`, "")

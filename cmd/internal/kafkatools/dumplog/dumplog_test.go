@@ -9,7 +9,6 @@ import (
 	"tidemark/cmd/internal/cli/clitest"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
-	"tidemark/test/golden"
 )
 
 func TestCorruptSegment(t *testing.T) {
@@ -31,10 +30,13 @@ func TestCorruptSegment(t *testing.T) {
 	}
 }
 
+// tieredDir is relative, because the arguments are split at spaces, which the path of the checkout may have.
+const tieredDir = "../../../../test/golden/tiered"
+
 // remoteMetadataArgs dumps what Kafka has written to __remote_log_metadata.
 func remoteMetadataArgs(t *testing.T) string {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(golden.TieredDir(), "data", "__remote_log_metadata-*", "*.log"))
+	files, err := filepath.Glob(filepath.Join(tieredDir, "data", "__remote_log_metadata-*", "*.log"))
 	if err != nil {
 		t.Fatal(err)
 	}
