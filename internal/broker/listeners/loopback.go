@@ -3,13 +3,13 @@ package listeners
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
-	"slices"
+	"strings"
 	"syscall"
 
 	"tidemark/internal/base/network"
-	"tidemark/internal/config"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/serve/server"
 )
@@ -20,7 +20,7 @@ import (
 func (s *Set) OpenIPv6Loopback(ctx context.Context, first net.Listener) net.Listener {
 	bound := first.Addr().(*net.TCPAddr).AddrPort()
 	at := netip.AddrPortFrom(netip.IPv6Loopback(), bound.Port())
-	if bound.Addr().Unmap() != network.IPv4Loopback || s.isConfigured(at) {
+	if bound.Addr().Unmap() != network.IPv4Loopback || s.isShared(bound.Port()) {
 		return nil
 	}
 	second, err := s.opts.Network.Listen(ctx, at.String())
@@ -34,15 +34,20 @@ func (s *Set) OpenIPv6Loopback(ctx context.Context, first net.Listener) net.List
 	return second
 }
 
-// isConfigured reports whether a listener or the admin port has an address, even if its socket is not open yet.
-func (s *Set) isConfigured(at netip.AddrPort) bool {
-	is := func(address string) bool {
-		other, err := netip.ParseAddrPort(address)
-		return err == nil && other == at
-	}
+// isShared reports whether several of the listeners and the admin port are configured with a port. One of them may
+// then be meant for ::1, under any host name, even if its socket is not open yet.
+func (s *Set) isShared(port uint16) bool {
 	c := s.config()
-	return is(c.AdminListener) ||
-		slices.ContainsFunc(c.Listeners, func(l config.Listener) bool { return is(addressOf(l)) })
+	users := 0
+	if strings.HasSuffix(c.AdminListener, fmt.Sprint(":", port)) {
+		users++
+	}
+	for _, l := range c.Listeners {
+		if l.Port == int(port) {
+			users++
+		}
+	}
+	return users > 1
 }
 
 // onIPv6Loopback returns the listener as the server sees it on its second socket.
