@@ -95,7 +95,7 @@ func (m *requestMetrics) RequestReceived(key, _ int16, frameBytes int) {
 
 func (m *requestMetrics) ResponseSent(key int16, frameBytes int64, t server.Timing) {
 	m.sent.Add(frameBytes)
-	work := t.Local + t.Queued + t.Sending
+	work := t.Admission + t.Local + t.Queued + t.Sending
 	a := &m.apis[slotOf(key)]
 	a.mu.Lock()
 	defer a.mu.Unlock()

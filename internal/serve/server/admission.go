@@ -24,15 +24,15 @@ type admissionQueue struct {
 	minSlice, maxSlice time.Duration
 	poller             poller
 
-	mu        locks.Mutex
-	slice     time.Duration
-	sliceEnd  time.Time
-	freeSlots int
-	waiting   []*admissionWaiter // in the order of arrival
-	lastLeft  time.Time          // when a waiter was last found to have left
-	polled    chan struct{}      // closed when the current poll ends; nil if nobody waits for one
-	lastDelay time.Duration      // how long the previous poll took
-	runQueue  runQueueGauge
+	mu          locks.Mutex
+	slice       time.Duration
+	sliceEnd    time.Time
+	freeSlots   int
+	waiting     []*admissionWaiter // in the order of arrival
+	newestTurns int                // see nextWaiter
+	polled      chan struct{}      // closed when the current poll ends; nil if nobody waits for one
+	lastDelay   time.Duration      // how long the previous poll took
+	runQueue    runQueueGauge
 }
 
 // poller is implemented by pollWaiter.
@@ -130,19 +130,21 @@ func (q *admissionQueue) passSlot() {
 	close(q.nextWaiter().granted)
 }
 
-// newestFirstFor is how long a queue serves its newest waiters after a client has left.
-const newestFirstFor = time.Second
+// newestTurnsPerDeparture is how many turns go to the newest waiters after a client has left. Clients time out in
+// bursts, so one would not be enough. The limit keeps the queue moving for the clients with longer timeouts.
+const newestTurnsPerDeparture = 16
 
 // nextWaiter removes the waiter whose turn it is. That is the oldest one, unless clients give up before their turn.
 // The oldest remaining clients are then about to give up too, and would be gone before their responses arrive, so the
 // newest one goes first.
 func (q *admissionQueue) nextWaiter() *admissionWaiter {
-	now := q.now()
 	oldest := q.waiting[0]
-	oldest.left = oldest.client != nil && oldest.client.hasLeft(now.Sub(oldest.since))
+	mayLeave := oldest.client != nil
+	oldest.left = mayLeave && oldest.client.hasLeft(q.now().Sub(oldest.since))
 	if oldest.left {
-		q.lastLeft = now
-	} else if now.Sub(q.lastLeft) < newestFirstFor {
+		q.newestTurns = newestTurnsPerDeparture
+	} else if mayLeave && q.newestTurns > 0 {
+		q.newestTurns--
 		last := len(q.waiting) - 1
 		newest := q.waiting[last]
 		q.waiting[last] = nil

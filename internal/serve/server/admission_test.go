@@ -2,6 +2,7 @@ package server
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -116,23 +117,31 @@ type namedClient byte
 func (c namedClient) hasLeft(time.Duration) bool { return c >= 'a' }
 
 func TestOrderOfWaiters(t *testing.T) {
+	const continuation = '.'
+	many := strings.Repeat("N", newestTurnsPerDeparture)
 	for arrivals, want := range map[string]string{
-		"ABCD":    "ABCD",
-		"abCDEFG": "abGFCDE",
-		"AbCdEFG": "AbGFCdE",
-		"abc":     "abc",
+		"ABCD":        "ABCD",
+		"abc":         "abc",
+		"abCDE":       "abEDC",
+		"a.BC":        "a.CB",
+		"aBCD" + many: "a" + many + "BCD",
 	} {
-		q, p := queueWithSlowPoller()
+		q, _ := queueWithSlowPoller()
+		names := map[*admissionWaiter]byte{}
 		for _, name := range []byte(arrivals) {
-			q.waiting = append(q.waiting, &admissionWaiter{applicant: applicant{client: namedClient(name)}})
+			w := new(admissionWaiter)
+			if name != continuation {
+				w.client = namedClient(name)
+			}
+			names[w] = name
+			q.waiting = append(q.waiting, w)
 		}
 		var got []byte
 		for len(q.waiting) > 0 {
-			p.now = p.now.Add(newestFirstFor * 2 / 5)
 			w := q.nextWaiter()
-			got = append(got, byte(w.client.(namedClient)))
-			if w.left != w.client.hasLeft(0) {
-				t.Errorf("%s: %c is dropped: %v", arrivals, w.client, w.left)
+			got = append(got, names[w])
+			if w.left != namedClient(names[w]).hasLeft(0) {
+				t.Errorf("%s: %c is dropped: %v", arrivals, names[w], w.left)
 			}
 		}
 		if string(got) != want {

@@ -13,7 +13,7 @@ import (
 // as a last commit, and disconnect without waiting for the response.
 const dropAfter = time.Second
 
-var errClientLeft = errors.New("the connection ended while it waited for an overloaded node")
+var errClientLeft = errors.New("the connection ended while its TLS handshake waited for an overloaded node")
 
 // queuedHandshake is a TLS handshake in an admission queue.
 type queuedHandshake struct{ socket *socket }

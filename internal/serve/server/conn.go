@@ -53,6 +53,7 @@ type conn struct {
 	loginTimer     *time.Timer   // nil unless a TLS handshake or authentication is in progress
 	turn           turn          // see admitRequest
 	queued         queuedRequest // a field, so that admitRequest need not allocate it
+	clientLeft     bool          // a request was dropped, so no later one may get a response
 	hostDue        time.Time     // see noteHost
 	usesController bool          // see checkControllerClient
 	lastKey        int16         // API key of the last request
@@ -214,7 +215,7 @@ func (c *conn) read() (CloseReason, error) {
 		}
 		if !c.admitRequest(buf.b) {
 			buf.free()
-			return ClientClosed, errClientLeft
+			continue // a Produce with acks=0 may follow
 		}
 		if reason, err := receive(buf); err != nil {
 			return reason, err
@@ -302,7 +303,7 @@ func (c *conn) readReason(err error) CloseReason {
 
 // handle parses the header of a frame and calls the handler.
 func (c *conn) handle(buf *buffer) (CloseReason, error) {
-	x := &exchange{conn: c}
+	x := &exchange{conn: c, admission: c.turn.takeWait()}
 	x.body.Store(buf)
 	names := c.info.Names()
 	if c.loggingIn() { // skip the name cache, which is not charged to any memory budget

@@ -12,6 +12,8 @@ type exchange struct {
 	protocol.Request
 	conn *conn
 	next *exchange
+	// admission is the time that the request has spent in an admission queue.
+	admission time.Duration
 
 	// body is the memory of the request, or nil after it was freed.
 	body atomic.Pointer[buffer]
@@ -105,7 +107,7 @@ func (x *exchange) reply(resp protocol.Response) {
 
 // timing returns the phases of an exchange whose response was written between began and ended.
 func (x *exchange) timing(began, ended time.Time) Timing {
-	return Timing{Local: x.replied.Sub(x.Received) - x.resp.Waited, Waited: x.resp.Waited,
+	return Timing{Admission: x.admission, Local: x.replied.Sub(x.Received) - x.resp.Waited, Waited: x.resp.Waited,
 		Queued: began.Sub(x.replied), Sending: ended.Sub(began), Throttle: x.resp.Throttle}
 }
 

@@ -60,7 +60,8 @@ func (l *listenerQueues) close() {
 // turn is the period in which a connection handles its pipelined requests without queueing again.
 type turn struct {
 	start, end time.Time
-	lastUsed   time.Time // when the last request in it was handled
+	wait       time.Duration // how long its first request was queued
+	lastUsed   time.Time     // when the last request in it was handled
 	demand     demand
 	slowTurns  int // how many turns in a row have taken longer than minTimeSlice
 }
@@ -84,16 +85,24 @@ func (t *turn) finish(idle bool, frameBytes int64) {
 }
 
 // begin starts a turn in a queue's time slice. A light connection gets only a part of its queue's long slice.
-func (t *turn) begin(now time.Time, slice time.Duration) {
+func (t *turn) begin(queued, now time.Time, slice time.Duration) {
 	if t.demand == light {
 		slice = minTimeSlice
 	}
 	t.start = now
 	t.end = now.Add(slice)
+	t.wait = now.Sub(queued)
 }
 
-// needsAdmission reports whether the connection's work waits in the listener's queues. The traffic between nodes never
-// does, even on a listener that clients also use.
+// takeWait returns the wait for the turn once, and 0 for its later requests.
+func (t *turn) takeWait() time.Duration {
+	wait := t.wait
+	t.wait = 0
+	return wait
+}
+
+// needsAdmission reports whether the connection's work waits in the listener's queues. That of a controller listener
+// never does. On any other, a node's connection waits like a client's until a request has shown that it is a node's.
 func (c *conn) needsAdmission() bool {
 	return c.socket != nil && !c.srv.opts.Controller && !c.info.FromNode.Load()
 }
@@ -103,17 +112,21 @@ func (c *conn) admitRequest(frame []byte) bool {
 	if !c.needsAdmission() {
 		return true
 	}
+	if c.clientLeft && expectsResponse(frame) {
+		return false
+	}
 	now := c.srv.opts.Now()
 	idle := c.socket.takeBlocked() || c.turn.start.IsZero()
 	if !idle && now.Before(c.turn.end) {
 		return true
 	}
-	c.turn.finish(idle, max(int64(len(frame)), c.lastResponseBytes.Load()))
+	c.turn.finish(idle, max(int64(len(frame)), c.lastResponseBytes.Swap(0)))
 	queue := c.listener.queues.requests[c.turn.demand]
 	c.queued = queuedRequest{socket: c.socket, frame: frame}
 	slice, ok := queue.admit(applicant{justWoken: idle, client: &c.queued}, now)
 	c.queued = queuedRequest{}
-	c.turn.begin(c.srv.opts.Now(), slice)
+	c.turn.begin(now, c.srv.opts.Now(), slice)
+	c.clientLeft = c.clientLeft || !ok
 	return ok
 }
 

@@ -160,6 +160,8 @@ func TestRequestOfClientThatHasLeft(t *testing.T) {
 		{"is dropped after a long wait", request(1), dropAfter, 0},
 		{"is dropped with acks=1", withAcks(1), dropAfter, 0},
 		{"is handled with acks=0", withAcks(0), dropAfter, 1},
+		{"is dropped without the acks=0 requests behind it",
+			slices.Concat(request(1), withAcks(0), request(2), withAcks(1), withAcks(0)), dropAfter, 2},
 		{"is handled after a short wait", request(1), -testTimeout, 1},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -223,6 +225,32 @@ func TestHandshakeOfClientThatHasLeftIsNotSigned(t *testing.T) {
 	s.await(t, "the end", func() bool { return len(s.closed) == 1 })
 	if hellos.Load() != 0 || s.closed[0] != ClientClosed {
 		t.Errorf("%d handshakes were processed, and the connection ended with %q", hellos.Load(), s.closed[0])
+	}
+}
+
+type lastTiming struct {
+	noMetrics
+	sent chan Timing
+}
+
+func (m lastTiming) ResponseSent(_ int16, _ int64, t Timing) { m.sent <- t }
+
+func TestTimingIncludesAdmission(t *testing.T) {
+	var clock movableClock
+	metrics := lastTiming{sent: make(chan Timing, 1)}
+	s := start(t, echo, func(o *Options) {
+		o.Now = clock.now
+		o.Metrics = metrics
+	})
+	queue := s.queuesOf(t, 0).requests[light]
+	release := hold(queue)
+
+	s.dial(t).send(request(1))
+	awaitWaiters(t, queue, 1)
+	clock.ahead.Store(int64(time.Hour))
+	release()
+	if got := <-metrics.sent; got.Admission < time.Hour || got.Local >= time.Hour {
+		t.Errorf("after an hour in the queue, the timing is %+v", got)
 	}
 }
 

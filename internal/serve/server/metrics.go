@@ -21,11 +21,12 @@ type Metrics interface {
 
 // Timing breaks down the time from the arrival of a request to the last byte of its response.
 type Timing struct {
-	Local    time.Duration // running in the handler
-	Waited   time.Duration // waiting for records, replicas or group members
-	Queued   time.Duration // waiting for earlier responses on the connection
-	Sending  time.Duration
-	Throttle time.Duration // the pause that follows the response
+	Admission time.Duration // waiting for CPU time
+	Local     time.Duration // running in the handler
+	Waited    time.Duration // waiting for records, replicas or group members
+	Queued    time.Duration // waiting for earlier responses on the connection
+	Sending   time.Duration
+	Throttle  time.Duration // the pause that follows the response
 }
 
 type noMetrics struct{}
