@@ -48,7 +48,7 @@ type classicGroup struct {
 	pendingJoin     map[string]bool   // ids that were allocated, whose members have not joined yet
 	pendingSync     map[string]bool   // ids of members that have not asked for their assignment yet
 	waitingJoin     int               // members with a pending JoinGroup request
-	supporters      map[string]int    // protocol → number of members that support it
+	supporters      counts            // protocol → number of members that support it
 
 	subscribed      map[string]bool // subscribed topics; valid only if subscribedKnown
 	subscribedKnown bool
@@ -78,7 +78,7 @@ type member struct {
 func newClassic(m *StateMachine, id string) *classicGroup {
 	return &classicGroup{m: m, id: id, previous: Dead, stateMs: m.host.NowMs(), byID: map[string]*member{},
 		static: map[string]string{}, pendingJoin: map[string]bool{}, pendingSync: map[string]bool{},
-		supporters: map[string]int{}}
+		supporters: counts{}}
 }
 
 func (c *classicGroup) kind() string             { return ClassicType }
@@ -143,13 +143,7 @@ func (c *classicGroup) remove(id string) {
 	delete(c.pendingSync, id)
 }
 
-func (c *classicGroup) count(one *member, n int) {
-	for _, name := range one.protocolNames() {
-		if c.supporters[name] += n; c.supporters[name] == 0 {
-			delete(c.supporters, name)
-		}
-	}
-}
+func (c *classicGroup) count(one *member, n int) { c.supporters.add(n, one.protocolNames()...) }
 
 // awaitJoin sets the callback that waits for the next generation, or clears it if join is nil. If an earlier request of
 // the member is still waiting, it fails with an error that makes it rejoin.

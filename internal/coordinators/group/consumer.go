@@ -21,6 +21,7 @@ type consumerGroup struct {
 	regexes     map[string]stored.ResolvedRegex
 	oldMetadata bool // a legacy partition metadata record exists and needs a tombstone
 
+	counts consumerCounts
 	// owners maps each owned partition to its owner's member epoch.
 	owners map[kafka.UUID]map[int32]int32
 	// joinTimers holds the ids of the classic protocol members that must rejoin.
@@ -39,7 +40,7 @@ const (
 func newConsumer(m *StateMachine, id string) *consumerGroup {
 	return &consumerGroup{modernGroup: newModernGroup(m, id),
 		members: map[string]*stored.ConsumerMember{}, static: map[string]string{},
-		targets: map[string]stored.Target{}, regexes: map[string]stored.ResolvedRegex{},
+		targets: map[string]stored.Target{}, regexes: map[string]stored.ResolvedRegex{}, counts: newConsumerCounts(),
 		owners: map[kafka.UUID]map[int32]int32{}, joinTimers: map[string]bool{}, lastHeartbeatMs: map[string]int64{}}
 }
 
@@ -102,10 +103,8 @@ func (c *consumerGroup) checkDelete() error {
 func (c *consumerGroup) checkOffsetDelete() error { return nil }
 
 func (c *consumerGroup) subscribes(topic string) bool {
-	for _, m := range c.members {
-		if slices.Contains(m.Topics, topic) {
-			return true
-		}
+	if c.counts.topics[topic] > 0 {
+		return true
 	}
 	for _, r := range c.regexes {
 		if slices.Contains(r.Topics, topic) {

@@ -75,7 +75,7 @@ func (s *consumerStep) joinClassic(r *JoinRequest) (next *stored.ConsumerMember,
 	if err != nil {
 		return nil, false, err
 	}
-	s.maybeBumpEpoch(next, bump || changed)
+	s.maybeBumpEpoch(bump || changed)
 	to, toEpoch := c.lastTarget(next), c.assignmentEpoch
 	if !downgrade {
 		to, toEpoch = s.targetFor(next)
@@ -109,17 +109,9 @@ func (c *consumerGroup) supportsClassic(r *JoinRequest) bool {
 	if r.ProtocolType != ConsumerProtocolType || len(r.Protocols) == 0 {
 		return false
 	}
-	classics, supporters := 0, map[string]int{}
-	for _, m := range c.members {
-		if m.Classic == nil {
-			continue
-		}
-		classics++
-		for _, name := range protocolNames(m.Classic.Protocols) {
-			supporters[name]++
-		}
-	}
-	return slices.ContainsFunc(r.Protocols, func(p stored.Protocol) bool { return supporters[p.Name] == classics })
+	return slices.ContainsFunc(r.Protocols, func(p stored.Protocol) bool {
+		return c.counts.protocols[p.Name] == c.counts.classics
+	})
 }
 
 // classicMemberFor finds or creates the joining member. replaced is the static member that it replaces, if any.

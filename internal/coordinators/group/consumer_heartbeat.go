@@ -126,8 +126,9 @@ func (m *StateMachine) consumerFor(id string, create bool) (*consumerGroup, []Re
 type consumerStep struct {
 	changeSet
 	c       *consumerGroup
-	epoch   int32 // the group's epoch after the step
-	regexes bool  // the regex subscriptions must be resolved again
+	epoch   int32          // the group's epoch after the step
+	counts  consumerCounts // the group's counts after the step; set by updateMetadata
+	regexes bool           // the regex subscriptions must be resolved again
 }
 
 func (s *consumerStep) heartbeat(r *ConsumerHeartbeat) (ConsumerResponse, error) {
@@ -149,7 +150,7 @@ func (s *consumerStep) heartbeat(r *ConsumerHeartbeat) (ConsumerResponse, error)
 	if err != nil {
 		return ConsumerResponse{}, err
 	}
-	s.maybeBumpEpoch(next, bump || c.changesAssignor(old, next))
+	s.maybeBumpEpoch(bump || s.changesAssignor(old, next))
 	to, toEpoch := s.targetFor(next)
 	next, err = s.reconcile(next, to, toEpoch, changed, r.Owned)
 	if err != nil {
@@ -346,17 +347,17 @@ func (c *consumerGroup) fence(gone []*stored.ConsumerMember) *Write {
 		return c.downgrade(gone, nil, true)
 	}
 	s := &consumerStep{c: c, changeSet: c.begin(nil)}
-	left := c.membersWithout(gone)
+	left := c.countsWithout(gone)
 	for _, m := range gone {
 		s.erase(m.ID)
 	}
 	for _, regex := range sortedKeys(c.regexes) {
-		if !left.wantsPattern(regex) {
+		if left.patterns[regex] == 0 {
 			s.records = append(s.records, Record{Key: stored.RegexKey(c.id, regex)})
 		}
 	}
 	c.m.o.Counters.ConsumerRebalances.Add(1)
-	s.put(stored.KindEpoch, "", stored.EncodeEpoch(c.epoch+1, c.m.hashes.group(s.image, left.topics(c.regexes))))
+	s.put(stored.KindEpoch, "", stored.EncodeEpoch(c.epoch+1, c.m.hashes.group(s.image, left.subscribed(c.regexes))))
 	return s.write()
 }
 

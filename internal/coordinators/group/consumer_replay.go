@@ -100,6 +100,7 @@ func (c *consumerGroup) put(m *stored.ConsumerMember) {
 		c.release(old)
 	}
 	c.members[m.ID] = m
+	c.counts.add(1, m)
 	if m.InstanceID != nil {
 		c.static[*m.InstanceID] = m.ID
 	}
@@ -126,8 +127,10 @@ func (c *consumerGroup) remove(id string) {
 	delete(c.members, id)
 }
 
-// release ends a member's ownership of its instance id and partitions, unless another member has taken them since.
+// release stops counting a member. It also ends its ownership of its instance id and partitions, unless another member
+// has taken them since.
 func (c *consumerGroup) release(m *stored.ConsumerMember) {
+	c.counts.add(-1, m)
 	if m.InstanceID != nil && c.static[*m.InstanceID] == m.ID {
 		delete(c.static, *m.InstanceID)
 	}

@@ -44,6 +44,7 @@ func simulateConsumers(t *testing.T, seed uint64) {
 	}
 	s.also = func() {
 		checkConsumers(s, all)
+		checkCounts(t, w.m)
 		if s.bad && s.rng.IntN(300) == 0 {
 			all[s.rng.IntN(len(all))].disturb()
 		}
@@ -104,6 +105,7 @@ func checkReplay(s *simulation, c *consumerGroup) {
 	for _, r := range s.w.log {
 		s.require(again.m.Replay(r) == nil, "record cannot be replayed")
 	}
+	checkCounts(s.t, again.m)
 	d, ok := again.m.groups["g"].(*consumerGroup)
 	s.require(ok && d.epoch == c.epoch && d.assignmentEpoch == c.assignmentEpoch && len(d.members) == len(c.members) &&
 		maps.EqualFunc(d.targets, c.targets, stored.Target.Same) && maps.Equal(d.static, c.static),

@@ -17,61 +17,30 @@ import (
 // membership holds the members that a consumer group will have after the current command, sorted by id.
 type membership []*stored.ConsumerMember
 
-// membersWith returns the members including next, which replaces any member with the same id or instance id.
+// replacedBy returns the members that next replaces: those with the same id or instance id.
+func (c *consumerGroup) replacedBy(next *stored.ConsumerMember) (replaced []*stored.ConsumerMember) {
+	if m := c.members[next.ID]; m != nil {
+		replaced = append(replaced, m)
+	}
+	if next.InstanceID != nil {
+		if id, owned := c.static[*next.InstanceID]; owned && id != next.ID {
+			replaced = append(replaced, c.members[id])
+		}
+	}
+	return replaced
+}
+
+// membersWith returns the members that the group will have once it has stored next.
 func (c *consumerGroup) membersWith(next *stored.ConsumerMember) membership {
-	all := make(membership, 0, len(c.members)+1)
-	for _, id := range c.memberIDs() {
-		m := c.members[id]
-		replaced := next.InstanceID != nil && m.InstanceID != nil && *m.InstanceID == *next.InstanceID
-		if id != next.ID && !replaced {
+	replaced := c.replacedBy(next)
+	all := append(make(membership, 0, len(c.members)+1), next)
+	for _, m := range c.members {
+		if !slices.Contains(replaced, m) {
 			all = append(all, m)
 		}
 	}
-	all = append(all, next)
 	slices.SortFunc(all, func(a, b *stored.ConsumerMember) int { return strings.Compare(a.ID, b.ID) })
 	return all
-}
-
-// membersWithout returns all members except the given ones.
-func (c *consumerGroup) membersWithout(gone []*stored.ConsumerMember) membership {
-	var all membership
-	for _, id := range c.memberIDs() {
-		if m := c.members[id]; !slices.Contains(gone, m) {
-			all = append(all, m)
-		}
-	}
-	return all
-}
-
-func (all membership) wantsPattern(regex string) bool {
-	return slices.ContainsFunc(all, func(m *stored.ConsumerMember) bool { return m.Pattern() == regex })
-}
-
-// patterns returns the subscribed patterns, sorted.
-func (all membership) patterns() []string {
-	found := map[string]bool{}
-	for _, m := range all {
-		if p := m.Pattern(); p != "" {
-			found[p] = true
-		}
-	}
-	return sortedKeys(found)
-}
-
-// topics returns the sorted names of the subscribed topics, including the matches of patterns.
-func (all membership) topics(regexes map[string]stored.ResolvedRegex) []string {
-	found := map[string]bool{}
-	for _, m := range all {
-		for _, t := range m.Topics {
-			found[t] = true
-		}
-	}
-	for _, pattern := range all.patterns() {
-		for _, t := range regexes[pattern].Topics {
-			found[t] = true
-		}
-	}
-	return sortedKeys(found)
 }
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
@@ -87,21 +56,21 @@ func (s *consumerStep) updateMetadata(old, next *stored.ConsumerMember) (changed
 	if !sameMetadata(old, next) {
 		s.put(stored.KindMember, next.ID, next.EncodeMetadata())
 	}
+	s.counts = s.c.countsWith(next)
 	changed = !slices.Equal(old.Topics, next.Topics)
 	bump = changed
 	refresh := false
 	before, after := old.Pattern(), next.Pattern()
 	if before != after {
 		changed = true
-		left := s.c.membersWith(next)
-		if before != "" && !left.wantsPattern(before) {
+		if before != "" && s.counts.patterns[before] == 0 {
 			s.records = append(s.records, Record{Key: stored.RegexKey(s.c.id, before)})
 		}
 		_, isResolved := s.c.regexes[after]
 		switch {
 		case after == "":
 			bump = true
-		case !s.c.membersWithout(nil).wantsPattern(after):
+		case s.c.counts.patterns[after] == 0:
 			if _, err := compilePattern(after); err != nil {
 				return false, false, err
 			}
@@ -110,14 +79,14 @@ func (s *consumerStep) updateMetadata(old, next *stored.ConsumerMember) (changed
 			bump = true
 		}
 	}
-	s.regexes = s.needsPatterns(next, refresh)
+	s.regexes = s.needsPatterns(refresh)
 	return changed, bump, nil
 }
 
 // needsPatterns reports whether the topic patterns must be resolved again.
-func (s *consumerStep) needsPatterns(next *stored.ConsumerMember, refresh bool) bool {
+func (s *consumerStep) needsPatterns(refresh bool) bool {
 	c := s.c
-	patterns := c.membersWith(next).patterns()
+	patterns := s.counts.patterns
 	if len(patterns) == 0 {
 		return false
 	}
@@ -154,16 +123,15 @@ func patternError(err error) string {
 // target.
 func (c *consumerGroup) resolvePatterns() *Write {
 	s := &consumerStep{c: c, changeSet: c.begin(nil)}
-	all := c.membersWithout(nil)
 	now, bump := c.m.host.NowMs(), false
 	next := map[string]stored.ResolvedRegex{}
-	for _, pattern := range all.patterns() {
+	for _, pattern := range sortedKeys(c.counts.patterns) {
 		r := stored.ResolvedRegex{Topics: c.matching(s.image, pattern), Version: s.image.Offset(), TimestampMs: now}
 		bump = bump || !slices.Equal(r.Topics, c.regexes[pattern].Topics)
 		next[pattern] = r
 		s.records = append(s.records, Record{Key: stored.RegexKey(c.id, pattern), Value: r.Encode()})
 	}
-	hash := c.m.hashes.group(s.image, all.topics(next))
+	hash := c.m.hashes.group(s.image, c.counts.subscribed(next))
 	if bump || hash != c.metadataHash {
 		c.m.o.Counters.ConsumerRebalances.Add(1)
 		s.put(stored.KindEpoch, "", stored.EncodeEpoch(c.epoch+1, hash))
@@ -188,13 +156,13 @@ func (c *consumerGroup) matching(image *metadata.Image, pattern string) []string
 }
 
 // maybeBumpEpoch raises the group's epoch if the subscribed topics or their partitions have changed.
-func (s *consumerStep) maybeBumpEpoch(next *stored.ConsumerMember, bump bool) {
+func (s *consumerStep) maybeBumpEpoch(bump bool) {
 	c := s.c
 	s.epoch = c.epoch
 	if !bump && c.checked == s.image {
 		return
 	}
-	hash := c.m.hashes.group(s.image, c.membersWith(next).topics(c.regexes))
+	hash := c.m.hashes.group(s.image, s.counts.subscribed(c.regexes))
 	if bump || hash != c.metadataHash {
 		s.epoch++
 		c.m.o.Counters.ConsumerRebalances.Add(1)
@@ -238,7 +206,7 @@ func (s *consumerStep) computeTargets(next *stored.ConsumerMember) stored.Target
 		spec.members = append(spec.members, one)
 	}
 	spec.homogeneous = isHomogeneous(members)
-	assigned := assignors[c.assignorFor(members)](&spec)
+	assigned := assignors[c.assignorFor(s.counts.assignors)](&spec)
 	for _, m := range members {
 		if had, ok := c.targets[m.ID]; !ok || !had.Same(assigned[m.ID]) {
 			s.put(stored.KindTarget, m.ID, stored.EncodeTarget(assigned[m.ID]))
@@ -259,13 +227,7 @@ func isHomogeneous(all membership) bool {
 }
 
 // assignorFor returns the assignor that most members ask for. If none asks, it returns the first configured assignor.
-func (c *consumerGroup) assignorFor(all membership) string {
-	votes := map[string]int{}
-	for _, m := range all {
-		if m.Assignor != nil {
-			votes[*m.Assignor]++
-		}
-	}
+func (c *consumerGroup) assignorFor(votes counts) string {
 	best := ""
 	for _, name := range sortedKeys(votes) {
 		if _, known := assignors[name]; known && votes[name] > votes[best] {
@@ -282,11 +244,11 @@ func (c *consumerGroup) assignorFor(all membership) string {
 }
 
 // changesAssignor reports whether the update of a member gives the group another assignor (KAFKA-20434).
-func (c *consumerGroup) changesAssignor(old, next *stored.ConsumerMember) bool {
+func (s *consumerStep) changesAssignor(old, next *stored.ConsumerMember) bool {
 	if next.Assignor == nil || old.Assignor != nil && *old.Assignor == *next.Assignor {
 		return false
 	}
-	return c.assignorFor(c.membersWithout(nil)) != c.assignorFor(c.membersWith(next))
+	return s.c.assignorFor(s.c.counts.assignors) != s.c.assignorFor(s.counts.assignors)
 }
 
 // topicIDs returns the ids of the existing topics that a member subscribes to.

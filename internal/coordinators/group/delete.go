@@ -112,7 +112,7 @@ type DeletedTopic struct {
 // TopicsDeleted removes the offsets of deleted topics, in writes of about batchBytes.
 func (m *StateMachine) TopicsDeleted(topics []DeletedTopic, batchBytes int) []*Write {
 	var b batches
-	for _, id := range slices.Sorted(maps.Keys(m.groups)) {
+	for _, id := range m.groupsWithOffsetsOf(topics) {
 		for _, t := range topics {
 			for _, partition := range m.partitionsOf(id, t) {
 				b.add(Record{Key: stored.OffsetKey(id, t.Name, partition)}, batchBytes)
@@ -120,6 +120,19 @@ func (m *StateMachine) TopicsDeleted(topics []DeletedTopic, batchBytes int) []*W
 		}
 	}
 	return m.eraseAll(b)
+}
+
+// groupsWithOffsetsOf returns the sorted ids of the groups with an offset for one of the topics, in a transaction or
+// not.
+func (m *StateMachine) groupsWithOffsetsOf(topics []DeletedTopic) (ids []string) {
+	for id := range m.groups {
+		committed, pending := m.offsets[id], m.pending.open[id]
+		if slices.ContainsFunc(topics, func(t DeletedTopic) bool { return len(committed[t.Name])+len(pending[t.Name]) > 0 }) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
 }
 
 // partitionsOf returns the partitions of a topic for which a group has an offset, in a transaction or not.

@@ -131,7 +131,7 @@ func (m *StateMachine) DescribeConsumers(id string) (ConsumerDescription, error)
 	}
 	c := g.(*consumerGroup)
 	d := ConsumerDescription{State: c.stateName(), Epoch: c.epoch, AssignmentEpoch: c.assignmentEpoch,
-		Assignor: c.assignorFor(c.membersWithout(nil))}
+		Assignor: c.assignorFor(c.counts.assignors)}
 	image := m.o.Image()
 	for _, id := range c.memberIDs() {
 		one := c.members[id]

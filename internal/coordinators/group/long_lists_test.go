@@ -21,8 +21,9 @@ func protocolsNamed(prefix string, n int) []stored.Protocol {
 func TestCommonProtocolAmongMany(t *testing.T) {
 	const n = 100_000
 	theirs := protocolsNamed("a", n)
-	c := &consumerGroup{members: map[string]*stored.ConsumerMember{
-		"classic": {Classic: &stored.ClassicMetadata{Protocols: append(theirs, theirs[n-1])}}, "other": {}}}
+	c := newConsumer(newTestHost().m, "g")
+	c.put(&stored.ConsumerMember{ID: "classic", Classic: &stored.ClassicMetadata{Protocols: append(theirs, theirs[n-1])}})
+	c.put(&stored.ConsumerMember{ID: "other"})
 	r := &JoinRequest{ProtocolType: ConsumerProtocolType, Protocols: protocolsNamed("b", n)}
 	if c.supportsClassic(r) {
 		t.Error("accepted without a common protocol")

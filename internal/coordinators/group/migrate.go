@@ -47,7 +47,7 @@ func (m *StateMachine) upgrade(g *classicGroup) (*consumerGroup, []Record, error
 		c.put(next)
 		c.targets[next.ID] = to
 	}
-	c.metadataHash = m.hashes.group(image, c.membersWithout(nil).topics(nil))
+	c.metadataHash = m.hashes.group(image, c.counts.subscribed(nil))
 	m.log.Info("upgrading a classic group to a consumer group", "group", g.id, "members", len(g.members))
 	for _, one := range c.members {
 		c.expectSession(one)
@@ -120,14 +120,14 @@ func (c *consumerGroup) canDowngrade(gone []*stored.ConsumerMember, replaced *st
 		}
 		gone = []*stored.ConsumerMember{replaced}
 	}
-	left := c.membersWithout(gone)
-	size := len(left)
+	size := len(c.members) - len(gone)
+	allClassic := c.countsWithout(gone).classics == size
 	if replaced != nil {
 		size++
 	}
 	policy := c.m.o.Config().ConsumerMigration
-	return size > 0 && !slices.ContainsFunc(left, func(m *stored.ConsumerMember) bool { return m.Classic == nil }) &&
-		(policy == MigrateDown || policy == MigrateEither) && size <= int(c.m.o.Config().MaxSize)
+	return size > 0 && allClassic && (policy == MigrateDown || policy == MigrateEither) &&
+		size <= int(c.m.o.Config().MaxSize)
 }
 
 // downgrade converts a consumer group to a classic group and drops the departing members. The joining member, if not

@@ -25,6 +25,7 @@ func TestTranscripts(t *testing.T) {
 				d.Fatalf(t, "unknown command")
 			}
 			command(w, &args{t, d})
+			checkCounts(t, w.m)
 			return w.out.String()
 		})
 	})

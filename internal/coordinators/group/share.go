@@ -11,6 +11,7 @@ import (
 type shareGroup struct {
 	modernGroup
 	members map[string]*stored.ShareMember
+	topics  counts // the subscriptions of the members
 	targets map[string]stored.Target
 	// states lists the partitions with share state. It is nil until its first record is replayed.
 	states *stored.ShareStates
@@ -26,7 +27,7 @@ const SimpleAssignor = "simple"
 
 func newShareGroup(m *StateMachine, id string) *shareGroup {
 	return &shareGroup{modernGroup: newModernGroup(m, id), members: map[string]*stored.ShareMember{},
-		targets: map[string]stored.Target{}, failedStarts: map[kafka.TopicIDPartition]bool{}}
+		topics: counts{}, targets: map[string]stored.Target{}, failedStarts: map[kafka.TopicIDPartition]bool{}}
 }
 
 // shareFor finds a share group. With create, it returns a new one if the id is free; its first record adds it to the
@@ -124,7 +125,7 @@ func subscribedBy(members []*stored.ShareMember) []string {
 
 func (g *shareGroup) fillStatus(s *Status) {
 	image, members := g.m.o.Image(), g.membersWithout("")
-	s.AssignedMs, s.SinceMs, s.Subscribed = g.assignmentMs, g.epochMs, subscribedBy(members)
+	s.AssignedMs, s.SinceMs, s.Subscribed = g.assignmentMs, g.epochMs, sortedKeys(g.topics)
 	s.Shared = g.m.SharedPartitions(g.id)
 	for _, one := range members {
 		s.Members = append(s.Members, MemberStatus{ClientID: one.ClientID, ClientHost: one.ClientHost,

@@ -111,7 +111,7 @@ func (g *shareGroup) fence(id string) *Write {
 	d.put(stored.KindShareCurrent, id, nil)
 	d.put(stored.KindShareTarget, id, nil)
 	d.put(stored.KindShareMember, id, nil)
-	hash := g.m.hashes.group(d.image, subscribedBy(g.membersWithout(id)))
+	hash := g.m.hashes.group(d.image, g.topicsWith(id, nil))
 	d.put(stored.KindShareEpoch, "", stored.EncodeShareEpoch(g.epoch+1, hash))
 	g.m.o.Counters.ShareRebalances.Add(1)
 	return d.write()
@@ -128,16 +128,15 @@ type shareStep struct {
 
 func (s *shareStep) heartbeat(r *ShareHeartbeat, old *stored.ShareMember) {
 	g, bump := s.g, s.updateMetadata(r, old)
+	// A new image needs no further check if the subscribed topics are the same in it.
+	if g.checked != nil && g.checked != s.image && g.m.hashes.group(s.image, sortedKeys(g.topics)) == g.metadataHash {
+		g.checked = s.image
+	}
 	if !bump && g.checked == s.image {
 		s.reconcile(g.targets[old.ID], g.assignmentEpoch, false)
 		return
 	}
-	members := g.membersWithout(old.ID)
-	at, _ := slices.BinarySearchFunc(members, old.ID, func(m *stored.ShareMember, id string) int {
-		return strings.Compare(m.ID, id)
-	})
-	members = slices.Insert(members, at, &s.next)
-	topics := subscribedBy(members)
+	topics := g.topicsWith(old.ID, s.next.Topics)
 	epoch, hash := g.epoch, g.m.hashes.group(s.image, topics)
 	bump = bump || hash != g.metadataHash || g.assignmentEpoch >= epoch && g.hasUnassigned(s.image, topics)
 	if bump {
@@ -147,7 +146,7 @@ func (s *shareStep) heartbeat(r *ShareHeartbeat, old *stored.ShareMember) {
 		g.m.log.Info("group has a new epoch", "group", g.id, "epoch", epoch)
 	}
 	if g.targetIsDue(epoch, s.config.AssignmentIntervalMs) {
-		s.reconcile(s.computeTargets(members, epoch), epoch, bump)
+		s.reconcile(s.computeTargets(epoch), epoch, bump)
 	} else {
 		s.reconcile(g.targets[old.ID], g.assignmentEpoch, bump)
 	}
@@ -191,8 +190,13 @@ func (g *shareGroup) hasUnassigned(image *metadata.Image, topics []string) bool 
 }
 
 // computeTargets computes the targets of all members and returns the target of the one that sent the heartbeat.
-func (s *shareStep) computeTargets(members []*stored.ShareMember, epoch int32) (own stored.Target) {
+func (s *shareStep) computeTargets(epoch int32) (own stored.Target) {
 	g := s.g
+	members := g.membersWithout(s.next.ID)
+	at, _ := slices.BinarySearchFunc(members, s.next.ID, func(m *stored.ShareMember, id string) int {
+		return strings.Compare(m.ID, id)
+	})
+	members = slices.Insert(members, at, &s.next)
 	for i, to := range g.assign(s.image, members) {
 		id := members[i].ID
 		if had, ok := g.targets[id]; !ok || !had.Same(to) {

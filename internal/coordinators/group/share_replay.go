@@ -4,7 +4,9 @@ import "tidemark/internal/coordinators/group/stored"
 
 // replay applies a record. Compaction leaves the records of a group in any order, so each may be the first.
 func (g *shareGroup) replay(key stored.Key, value []byte) error {
-	g.checked = nil
+	if key.Kind != stored.KindShareCurrent { // every member writes one in each epoch, and it affects no other member
+		g.checked = nil
+	}
 	if value == nil {
 		return g.replayTombstone(key)
 	}
@@ -37,7 +39,7 @@ func (g *shareGroup) replay(key stored.Key, value []byte) error {
 	}
 	err := decode(value)
 	if err == nil {
-		g.members[next.ID] = next
+		g.put(next)
 	}
 	return err
 }
@@ -55,15 +57,28 @@ func (g *shareGroup) replayTombstone(key stored.Key) error {
 		g.states = nil
 	case stored.KindShareMember:
 		g.m.host.StopTimer(timerKey(sessionTimer, g.id, key.Member))
-		delete(g.members, key.Member)
+		g.remove(key.Member)
 	case stored.KindShareCurrent:
 		if g.members[key.Member] != nil {
 			next := g.copyOf(key.Member)
 			next.Epoch, next.PreviousEpoch, next.Assigned = leavingEpoch, leavingEpoch, nil
-			g.members[next.ID] = next
+			g.put(next)
 		}
 	}
 	return nil
+}
+
+func (g *shareGroup) put(m *stored.ShareMember) {
+	g.remove(m.ID)
+	g.members[m.ID] = m
+	g.topics.add(1, m.Topics...)
+}
+
+func (g *shareGroup) remove(id string) {
+	if m := g.members[id]; m != nil {
+		g.topics.add(-1, m.Topics...)
+		delete(g.members, id)
+	}
 }
 
 // copyOf returns a mutable copy of a member, or a new member if the id is unknown.

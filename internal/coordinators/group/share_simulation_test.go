@@ -181,6 +181,7 @@ func (s *shareSimulation) administer() {
 }
 
 func (s *shareSimulation) check() {
+	checkCounts(s.t, s.w.m)
 	g := s.group()
 	states := g.states.Edit()
 	for _, p := range partitionsOf(s.w.image, s.topics) {

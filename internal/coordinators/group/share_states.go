@@ -52,7 +52,10 @@ func (g *shareGroup) assignable(image *metadata.Image, topics []string) []kafka.
 func (g *shareGroup) missingStates(image *metadata.Image, topics []string) (missing []ShareStart, waits bool) {
 	ageMs := g.m.host.NowMs() - g.statesMs
 	recent := ageMs >= 0 && ageMs < g.m.o.Config().ShareRetryMs
-	for _, p := range partitionsOf(image, topics) {
+	incomplete := slices.DeleteFunc(slices.Clone(topics), func(name string) bool {
+		return g.isInitialized(image.Topic(name))
+	})
+	for _, p := range partitionsOf(image, incomplete) {
 		switch {
 		case g.states != nil && g.states.Initialized.Has(p):
 		case g.states != nil && g.states.Initializing.Has(p) && recent:
@@ -62,6 +65,15 @@ func (g *shareGroup) missingStates(image *metadata.Image, topics []string) (miss
 		}
 	}
 	return missing, waits
+}
+
+// isInitialized reports whether a topic exists and all its partitions have state.
+func (g *shareGroup) isInitialized(t *metadata.Topic) bool {
+	if t == nil || g.states == nil {
+		return false
+	}
+	ready, n := g.states.Initialized[t.ID], t.NumPartitions() // ready is sorted and distinct
+	return n > 0 && len(ready) == n && ready[0] == 0 && int(ready[n-1]) == n-1
 }
 
 // firstOffset returns the [ShareStart] offset of a partition without state. A partition that is added to a topic of the

@@ -151,7 +151,7 @@ func (c *classicGroup) fillStatus(s *Status) {
 }
 
 func (c *consumerGroup) fillStatus(s *Status) {
-	s.AssignedMs, s.Members, s.Subscribed = c.assignmentMs, c.memberStatuses(), c.membersWithout(nil).topics(c.regexes)
+	s.AssignedMs, s.Members, s.Subscribed = c.assignmentMs, c.memberStatuses(), c.counts.subscribed(c.regexes)
 	s.SinceMs = c.epochMs
 }
 
