@@ -92,7 +92,8 @@ func newBrokerService(b *baseNode, dirs *disks, o serviceOptions) *brokerService
 
 	s.applyConfigs(o.metadata.Image())
 	s.replicas = replica.NewManager(replica.Options{NodeID: b.config().NodeID, Dirs: dirs.Logs(),
-		TopicConfig: b.settings.Topic, Timer: replica.RealTimer, Leadership: s.coordinators.OnLeadershipChange,
+		TopicConfig: b.settings.Topic, DefaultsVersion: b.settings.TopicDefaultsVersion,
+		Timer: replica.RealTimer, Leadership: s.coordinators.OnLeadershipChange,
 		Logger: b.loggers.Logger(loggers.Replica), Cluster: o.replication, Tier: b.tiers.ForReplicas(),
 		Admit: b.tiers.Admit(), Clock: b.opts.Clock,
 		TierSettings: func() replica.TierSettings { return tiers.ReadSettings(b.settings.Node()) }})

@@ -5,19 +5,22 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/commitlog"
 )
 
 // Node holds the configs of one broker. It is immutable.
 type Node struct {
-	static         map[string]string // as given, with node.id and broker.id filled in from each other
-	dynamicDefault map[string]string // cluster-wide dynamic configs
-	dynamicBroker  map[string]string // per-broker dynamic configs
-	effective      map[string]string // all three merged
-	unused         map[string]error  // why each individually valid dynamic config was not applied
-	values         map[string]value  // parsed values of all defined keys, including defaults
-	topicDefaults  map[string]value  // values for topics without overrides
+	static         map[string]string                // as given, with node.id and broker.id filled in from each other
+	dynamicDefault map[string]string                // cluster-wide dynamic configs
+	dynamicBroker  map[string]string                // per-broker dynamic configs
+	effective      map[string]string                // all three merged
+	unused         map[string]error                 // why each individually valid dynamic config was not applied
+	values         map[string]value                 // parsed values of all defined keys, including defaults
+	topicDefaults  map[string]value                 // values for topics without overrides
+	plainTopic     func() (commitlog.Config, error) // the log config that they all share
 	broker         *Broker
 	plugins        *pluginSettings  // tiered storage plugin settings, from the static configs
 	host           *Host            // nil outside a running broker
@@ -80,6 +83,7 @@ func (n *Node) resolve() error {
 		return err
 	}
 	n.topicDefaults = n.logDefaults()
+	n.plainTopic = sync.OnceValues(func() (commitlog.Config, error) { return n.resolveTopic(nil) })
 	return nil
 }
 

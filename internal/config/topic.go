@@ -68,6 +68,13 @@ func (n *Node) logDefaults() map[string]value {
 	return values
 }
 
+// SameTopicDefaults reports whether every topic has the same log config on both nodes, including its key index.
+func (n *Node) SameTopicDefaults(other *Node) bool {
+	same := func(a, b value) bool { return a.null == b.null && a.canonical() == b.canonical() }
+	return maps.EqualFunc(n.topicDefaults, other.topicDefaults, same) &&
+		same(n.values[keyIndexTopicsKey], other.values[keyIndexTopicsKey])
+}
+
 // DynamicTopicDefaults returns the topic configs whose defaults come from dynamic broker configs, with their values.
 func (n *Node) DynamicTopicDefaults() map[string]string {
 	configs := map[string]string{}
@@ -131,6 +138,13 @@ func (n *Node) checkTopicDefaults() error {
 // were valid in any release. The error is an [*Error] for the first invalid value. Callers that open a log must also
 // check [NeverTiered].
 func (n *Node) Topic(overrides map[string]string) (commitlog.Config, error) {
+	if len(overrides) == 0 {
+		return n.plainTopic()
+	}
+	return n.resolveTopic(overrides)
+}
+
+func (n *Node) resolveTopic(overrides map[string]string) (commitlog.Config, error) {
 	overrides = maps.Clone(overrides)
 	for name := range removedKeys[TopicResource] {
 		delete(overrides, name)

@@ -17,6 +17,8 @@ type Live struct {
 	node   atomic.Pointer[config.Node]
 	log    *slog.Logger
 
+	topicDefaultsVersion atomic.Int64
+
 	faults     sync.Map    // the texts of the errors that Apply has seen
 	summarized atomic.Bool // SummarizeDifferences has logged the errors found at startup
 
@@ -48,8 +50,14 @@ func (l *Live) Apply(image *metadata.Image) {
 			l.log.Warn("ignoring an invalid dynamic config", "error", err)
 		}
 	}
-	l.node.Store(node.WithRelease(image.OldestRelease()))
+	before := l.node.Swap(node.WithRelease(image.OldestRelease()))
+	if !node.SameTopicDefaults(before) {
+		l.topicDefaultsVersion.Add(1)
+	}
 }
+
+// TopicDefaultsVersion counts the changes of broker configs that affect the results of [Live.Topic].
+func (l *Live) TopicDefaultsVersion() int64 { return l.topicDefaultsVersion.Load() }
 
 // ApplyAtStartup is like Apply, for the startup checks. It rejects static configs that are invalid at the image's
 // feature levels.

@@ -8,14 +8,15 @@ import (
 	"tidemark/internal/broker/settings"
 	"tidemark/internal/cluster/metadata/controller"
 	"tidemark/internal/cluster/metadata/quorum"
+	"tidemark/internal/cluster/replica"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
 )
 
-// assignDirectories corrects the metadata if it places a partition in the wrong log directory (KIP-858). With a single
-// log directory the controller assigns it without being asked.
-func (n *Node) assignDirectories(ctx context.Context) error {
+// assignDirectories corrects the metadata if it places one of the partitions in the wrong log directory (KIP-858). With
+// a single log directory the controller assigns it without being asked.
+func (n *Node) assignDirectories(ctx context.Context, partitions []*replica.Partition) error {
 	n.assigning.Lock()
 	defer n.assigning.Unlock()
 	image := n.o.Quorum.Image()
@@ -23,7 +24,7 @@ func (n *Node) assignDirectories(ctx context.Context) error {
 		return nil
 	}
 	command := controller.AssignReplicasToDirs{BrokerID: n.config().NodeID, BrokerEpoch: n.epoch}
-	for _, p := range n.o.Replicas.Partitions() {
+	for _, p := range partitions {
 		dir, ok := n.dirs.DirectoryOf(p.Name())
 		topic := image.TopicByID(p.TopicID)
 		if !ok || dir.Err != nil || topic == nil {
@@ -50,15 +51,26 @@ func (n *Node) assignDirectories(ctx context.Context) error {
 
 // assignDirectoriesSoon runs assignDirectories in the background, because the caller may be applying an image and must
 // not wait for the next one.
-func (n *Node) assignDirectoriesSoon() {
+func (n *Node) assignDirectoriesSoon(partitions []*replica.Partition) {
 	n.o.Scheduler.Soon(func() {
 		if !n.o.Ready() {
 			return
 		}
-		if err := n.assignDirectories(context.Background()); err != nil && !quorum.IsFailure(err) {
+		if err := n.assignDirectories(context.Background(), partitions); err != nil && !quorum.IsFailure(err) {
 			n.o.Log.Warn("cannot record the log directories of partitions in the metadata", "error", err)
 		}
 	})
+}
+
+// changedPartitions returns the partitions that a metadata change has created or updated.
+func (n *Node) changedPartitions(d *metadata.Delta) (changed []*replica.Partition) {
+	local := d.LocalChanges(n.config().NodeID)
+	for _, tp := range slices.Concat(local.Leaders, local.Followers) {
+		if p, err := n.o.Replicas.PartitionByID(tp.Topic.ID, tp.ID); err == nil {
+			changed = append(changed, p)
+		}
+	}
+	return changed
 }
 
 // AnnounceOnline records in the metadata which log directories have come back since the broker registered, and
@@ -70,7 +82,7 @@ func (n *Node) AnnounceOnline() {
 	if err != nil && !quorum.IsFailure(err) {
 		n.o.Log.Warn("cannot record in the metadata that a log directory is online again", "error", err)
 	}
-	n.assignDirectoriesSoon()
+	n.assignDirectoriesSoon(n.o.Replicas.Partitions())
 	n.dirs.ResumeMoves()
 }
 

@@ -20,7 +20,7 @@ func (n *Node) Hold(tp kafka.TopicPartition, work func(logdir.RecordDirectory) e
 			result, err := submit(controller.AssignReplicasToDirs{BrokerID: n.config().NodeID, BrokerEpoch: n.epoch,
 				Assignments: []controller.DirectoryAssignment{{Directory: directory, TopicID: p.TopicID, Partition: p.ID}}})
 			if err != nil {
-				n.assignDirectoriesSoon()
+				n.assignDirectoriesSoon(n.o.Replicas.Partitions())
 				return err
 			}
 			if rejected := result.(controller.AssignReplicasToDirsResult).Errs[0]; rejected != nil {

@@ -59,6 +59,6 @@ func (n *Node) Epoch() int64 { return n.epoch }
 func (n *Node) Follow(d *metadata.Delta, image *metadata.Image) {
 	n.followRegistration(image)
 	if len(n.dirs.Directories()) > 1 && len(d.Topics()) > 0 {
-		n.assignDirectoriesSoon()
+		n.assignDirectoriesSoon(n.changedPartitions(d))
 	}
 }

@@ -25,7 +25,7 @@ func (n *Node) Register(ctx context.Context, endpoints []metadata.Endpoint) erro
 	}
 	n.epoch = registered.Epoch
 	// This runs first, because a partition has no leader while the metadata places it in an offline log directory.
-	if err := n.assignDirectories(ctx); err != nil {
+	if err := n.assignDirectories(ctx, n.o.Replicas.Partitions()); err != nil {
 		return err
 	}
 	reply, err := n.heartbeat(ctx, false)
@@ -61,7 +61,8 @@ func (n *Node) ControlledShutdown(ctx context.Context) error {
 	if n.o.Quorum.Image().Broker(n.config().NodeID) == nil {
 		return nil
 	}
-	if err := n.assignDirectories(ctx); err != nil { // partitions may have been created a moment ago
+	// Partitions may have been created a moment ago.
+	if err := n.assignDirectories(ctx, n.o.Replicas.Partitions()); err != nil {
 		return err
 	}
 	for range 3 { // one heartbeat begins the shutdown, a later one fences the broker
@@ -99,7 +100,7 @@ func (n *Node) refreshRegistration() {
 			n.o.Log.Warn("cannot record the log directories in the metadata; they will be recorded at the next startup",
 				"error", err)
 		}
-		n.assignDirectoriesSoon()
+		n.assignDirectoriesSoon(n.o.Replicas.Partitions())
 	}
 	n.AnnounceCordoned()
 }

@@ -120,8 +120,8 @@ func (f *fetcher) plan() (*fetcherRequest, time.Duration) {
 		f.visit(&a, e.Value.(*fetchState))
 	}
 	f.handOver(a.leaving)
-	if a.unsavedStart || f.starts.requested {
-		a.wait = min(a.wait, f.starts.save(f.cluster))
+	if len(a.unsavedStarts) > 0 || len(f.starts.requested) > 0 {
+		a.wait = min(a.wait, f.starts.save(f.cluster, a.unsavedStarts))
 	} else {
 		f.starts.backoff = backoff{}
 	}
@@ -157,7 +157,7 @@ type roundPlan struct {
 	wait                              time.Duration // time until the earliest backoff ends
 	fetching, lookingUp, askingEpochs []*fetchState
 	leaving                           []*fetchState // see handOver
-	unsavedStart                      bool          // the log start offset of a partition is not durable yet
+	unsavedStarts                     []*Partition  // their log start offsets are not durable yet
 }
 
 // visit decides what the next request does for a partition. An idle partition stays in the fetch session and is marked
@@ -184,7 +184,9 @@ func (f *fetcher) visit(a *roundPlan, state *fetchState) {
 	// The fetch offset acknowledges all records below it, including those that this broker appended as the leader.
 	follows = follows && state.partition.flushIfDue() == nil
 	unsavedStart := state.at.durableStart < state.at.start
-	a.unsavedStart = a.unsavedStart || unsavedStart
+	if unsavedStart {
+		a.unsavedStarts = append(a.unsavedStarts, state.partition)
+	}
 	switch {
 	case !follows || state.stopped:
 		if _, offline := state.partition.Log(); offline != nil {

@@ -167,7 +167,7 @@ func (f *fetcher) handleOffsets(x *fetcherRequest, r *kmsg.ListOffsetsResponse) 
 		switch a := responses[state.partition.Name()]; {
 		case state.polling:
 			if a != nil && a.ErrorCode == 0 && state.partition.adoptStart(state.leaderEpoch, a.Offset) {
-				f.starts.requested = true
+				f.starts.requested = append(f.starts.requested, state.partition)
 			}
 		case a == nil:
 			f.scheduleNext(state, errPartitionMissing)

@@ -3,9 +3,11 @@ package replica
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/tier"
 )
@@ -25,7 +27,7 @@ func (m *Manager) SaveStartOffsets(ctx context.Context, partitions []*Partition,
 			starts[i] = log.StartOffset()
 		}
 	}
-	m.opts.Dirs.SaveStartOffsets()
+	m.opts.Dirs.SaveStartOffsets(namesOf(partitions)...)
 	errs, tiered := make([]error, len(partitions)), map[tier.PartitionID]int64{}
 	for i, p := range partitions {
 		switch lead, err := p.Leading(); {
@@ -45,23 +47,32 @@ func (m *Manager) SaveStartOffsets(ctx context.Context, partitions []*Partition,
 	return errs
 }
 
+func namesOf(partitions []*Partition) []kafka.TopicPartition {
+	names := make([]kafka.TopicPartition, len(partitions))
+	for i, p := range partitions {
+		names[i] = p.Name()
+	}
+	return names
+}
+
 // startSaver makes the log start offsets of a fetcher's partitions durable. It works in the background, so that
 // replication does not wait for the syncs.
 type startSaver struct {
 	running   atomic.Bool
-	requested bool    // a partition that does not fetch needs a checkpoint; only the fetcher's loop uses it
-	backoff   backoff // limits the rate of checkpoints; only the fetcher's loop uses it
+	requested []*Partition // they need a checkpoint, but do not fetch; only the fetcher's loop uses it
+	backoff   backoff      // limits the rate of checkpoints; only the fetcher's loop uses it
 }
 
 // save begins a checkpoint if one is due, and returns how soon the fetcher should check the result.
-func (s *startSaver) save(r *replication) time.Duration {
+func (s *startSaver) save(r *replication, unsaved []*Partition) time.Duration {
 	if !r.Clock().Before(s.backoff.until) && s.running.CompareAndSwap(false, true) {
 		r.delay(&s.backoff)
-		s.requested = false
+		partitions := slices.Concat(unsaved, s.requested)
+		s.requested = nil
 		r.background(func() {
 			defer s.running.Store(false)
-			r.manager.opts.Dirs.SaveStartOffsets()
-			r.deleteBelowStart()
+			r.manager.opts.Dirs.SaveStartOffsets(namesOf(partitions)...)
+			r.deleteBelowStart(partitions)
 		})
 	}
 	return retryBackoff
@@ -69,8 +80,8 @@ func (s *startSaver) save(r *replication) time.Duration {
 
 // deleteBelowStart frees a follower's disk space without waiting for the next retention check. The cleaner does that
 // for compacted logs, and local retention for tiered ones.
-func (r *replication) deleteBelowStart() {
-	for _, p := range r.manager.Partitions() {
+func (r *replication) deleteBelowStart(partitions []*Partition) {
+	for _, p := range partitions {
 		log, err := p.Log()
 		if err != nil || p.State().Leader == p.nodeID || log.StartOffset() <= log.FirstBaseOffset() || log.Tiered() ||
 			log.Config().CleanupPolicy.Compact() {

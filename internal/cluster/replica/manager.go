@@ -30,7 +30,10 @@ type Options struct {
 	Dirs   *logdir.Manager
 	// TopicConfig resolves the configs of a topic in an image, the broker's defaults included.
 	TopicConfig func(i *metadata.Image, topic string) TopicConfig
-	Timer       Timer
+	// DefaultsVersion changes whenever a broker config changes the results of TopicConfig. If it is nil, any broker
+	// config may do so.
+	DefaultsVersion func() int64
+	Timer           Timer
 	// Leadership runs when this broker becomes the leader of a partition in a new leader epoch (leads is true), and when
 	// it stops leading: because another broker leads, the partition was deleted, or its log directory failed. It must not
 	// block.
@@ -59,8 +62,9 @@ type Manager struct {
 	readers *remoteReaders
 	pool    *readpool.Pool
 
-	changeMu locks.Mutex // held while roles change; taken before mu
-	applied  atomic.Bool // an image was applied
+	changeMu        locks.Mutex // held while roles change; taken before mu
+	applied         atomic.Bool // an image was applied
+	defaultsVersion int64       // the Options.DefaultsVersion that all logs follow; guarded by changeMu
 
 	mu         locks.RWMutex
 	partitions map[kafka.TopicPartition]*Partition
@@ -119,6 +123,16 @@ func (m *Manager) Partitions() []*Partition {
 	return out
 }
 
+// PartitionsOfProducer returns the partitions in which a producer's epoch is above 0.
+func (m *Manager) PartitionsOfProducer(producerID int64) (partitions []*Partition) {
+	for _, tp := range m.opts.Dirs.Producers.Partitions(producerID) {
+		if p, err := m.Partition(tp.Topic, tp.Partition); err == nil {
+			partitions = append(partitions, p)
+		}
+	}
+	return partitions
+}
+
 // WakeUps returns how often a parked operation was checked again since startup.
 func (m *Manager) WakeUps() int64 { return m.wakeUps.Load() }
 
@@ -145,7 +159,7 @@ func (m *Manager) Apply(d *metadata.Delta) error {
 	a := newApplyState(d.Image())
 	m.createAll(a, changes)
 	errs = append(errs, m.changeAll(a, slices.Concat(changes.Leaders, changes.Followers)))
-	m.reconfigure(d)
+	m.reconfigure(a, d)
 	if m.cluster != nil {
 		m.cluster.follow(changes)
 		m.cluster.followBrokers(d, earlier)
@@ -340,18 +354,20 @@ func (m *Manager) Online(partitions []kafka.TopicPartition) {
 	}
 }
 
-// reconfigure updates the logs of topics whose configs changed, or all logs if a broker config changed.
-func (m *Manager) reconfigure(d *metadata.Delta) {
+// reconfigure updates the logs of topics whose configs changed, or all logs if the broker's defaults changed.
+func (m *Manager) reconfigure(a *applyState, d *metadata.Delta) {
 	var topics []string
 	for _, r := range d.Configs() {
 		switch r.Type {
 		case metadata.ResourceTopic:
 			topics = append(topics, r.Name)
 		case metadata.ResourceBroker:
-			for _, p := range m.Partitions() {
-				p.reconfigure(m.opts.TopicConfig(d.Image(), p.Topic))
+			if m.takeDefaultsChange() {
+				for _, p := range m.Partitions() {
+					p.reconfigure(m.config(a, p.Topic))
+				}
+				return
 			}
-			return
 		}
 	}
 	for _, name := range topics {
@@ -359,13 +375,24 @@ func (m *Manager) reconfigure(d *metadata.Delta) {
 		if topic == nil {
 			continue // deleted
 		}
-		c := m.opts.TopicConfig(d.Image(), name)
+		c := m.config(a, name)
 		for id := range topic.Partitions() {
 			if p, err := m.Partition(name, id); err == nil {
 				p.reconfigure(c)
 			}
 		}
 	}
+}
+
+// takeDefaultsChange reports whether the defaults of topics may have changed since the last call. The caller holds
+// changeMu.
+func (m *Manager) takeDefaultsChange() bool {
+	if m.opts.DefaultsVersion == nil {
+		return true
+	}
+	before := m.defaultsVersion
+	m.defaultsVersion = m.opts.DefaultsVersion()
+	return m.defaultsVersion != before
 }
 
 func (p *Partition) reconfigure(c TopicConfig) {

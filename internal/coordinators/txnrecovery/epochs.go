@@ -26,6 +26,10 @@ type epochLookup struct {
 type Epochs struct {
 	node    Node
 	lookups batcher[int64, epochLookup]
+
+	// brokers is the result of brokersToAsk for the image with the offset brokersAt. Only the running lookup uses them.
+	brokers   map[int32]bool
+	brokersAt int64
 }
 
 // NewEpochs returns a broker's Epochs.
@@ -50,9 +54,12 @@ func (e *Epochs) Check(producerID int64, done func(txn.EpochCheck)) {
 }
 
 func (e *Epochs) lookUp(producerIDs []int64) epochLookup {
-	brokers := brokersToAsk(e.node.Image(), e.node.Mux.Self())
-	replies, l := askBrokers(e.node, brokers, askEpochs, producerIDs), epochLookup{complete: true}
-	for id := range brokers {
+	if image := e.node.Image(); e.brokers == nil || image.Offset() != e.brokersAt {
+		e.brokers = brokersToAsk(image, e.node.Mux.Self())
+		e.brokersAt = image.Offset()
+	}
+	replies, l := askBrokers(e.node, e.brokers, askEpochs, producerIDs), epochLookup{complete: true}
+	for id := range e.brokers {
 		reply, asked := replies[id]
 		l.found = append(l.found, reply.Response...)
 		l.complete = l.complete && asked && (reply.Err == nil || unsupported(reply.Err))
@@ -79,17 +86,16 @@ func brokersToAsk(image *metadata.Image, self int32) map[int32]bool {
 	return brokers
 }
 
+// serve may omit epoch 0, which no coordinator can have lost without losing the producer id too.
 func (e *Epochs) serve(_ context.Context, producerIDs []int64) ([]producerEpochs, error) {
 	all := make([]producerEpochs, len(producerIDs))
 	for i, id := range producerIDs {
 		all[i] = producerEpochs{id, txn.NoProducerEpoch, txn.NoProducerEpoch}
-	}
-	for _, p := range e.node.Replicas().Partitions() {
-		log, err := p.Log()
-		if err != nil || log == nil {
-			continue
-		}
-		for i, id := range producerIDs {
+		for _, p := range e.node.Replicas().PartitionsOfProducer(id) {
+			log, err := p.Log()
+			if err != nil || log == nil {
+				continue
+			}
 			if entry, known := log.Producer(id); known {
 				written := entry.ProducerEpoch
 				if _, hasRecords := entry.LastBatch(); !hasRecords {

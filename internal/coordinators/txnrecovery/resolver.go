@@ -186,6 +186,9 @@ func (r *Resolver) discover() bool {
 		if r.elected[p] == calls {
 			delete(r.elected, p)
 		}
+		if len(r.elected) == 0 { // a map keeps its capacity, and startup has added all partitions to it
+			r.elected = map[*replica.Partition]int{}
+		}
 		r.mu.Unlock()
 	}
 	return len(elected) > 0

@@ -28,15 +28,17 @@ func (a *API) describeLogDirs(c *call, request *kmsg.DescribeLogDirsRequest) kms
 		response.ErrorCode = a.reportError(c, kerr.ClusterAuthorizationFailed)
 		return response
 	}
-	logs := a.Dirs.Locate()
-	if request.Topics != nil {
+	var logs []logdir.LocatedLog
+	if request.Topics == nil {
+		logs = a.Dirs.Locate()
+	} else {
 		set := map[kafka.TopicPartition]bool{}
 		for _, t := range request.Topics {
 			for _, id := range t.Partitions {
 				set[kafka.TopicPartition{Topic: t.Topic, Partition: id}] = true
 			}
 		}
-		logs = slices.DeleteFunc(logs, func(l logdir.LocatedLog) bool { return !set[l.Partition] })
+		logs = a.Dirs.LocateSome(maps.Keys(set))
 	}
 	for _, d := range a.Dirs.Directories() {
 		out := kmsg.NewDescribeLogDirsResponseDir()

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/cluster/metadata/controller"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
@@ -27,28 +28,25 @@ func (a *API) describeUserScramCredentials(c *call, request *kmsg.DescribeUserSC
 		return response
 	}
 	response.ErrorMessage = kmsg.StringPtr("")
-	of := map[string][]*metadata.UserScramCredentialRecord{}
-	for credential := range a.Metadata.Image().ScramCredentials() {
-		of[credential.Name] = append(of[credential.Name], credential)
-	}
-	times := map[string]int{}
+	image, times := a.Metadata.Image(), map[string]int{}
 	for _, u := range request.Users {
 		times[u.Name]++
 	}
 	if len(request.Users) == 0 {
-		for name := range of {
-			times[name] = 1
+		for credential := range image.ScramCredentials() {
+			times[credential.Name] = 1
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(times)) {
 		out := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
 		out.User, out.ErrorMessage = name, kmsg.StringPtr("")
+		credentials := credentialsOf(image, name)
 		var err error
 		switch {
 		case times[name] > 1:
 			err = kafka.Reject(kerr.DuplicateResource,
 				"Cannot describe SCRAM credentials for the same user twice in a single request: "+name)
-		case of[name] == nil:
+		case credentials == nil:
 			err = kafka.Reject(kerr.ResourceNotFound, "Attempt to describe a user credential that does not exist: "+name)
 		}
 		if err != nil {
@@ -56,7 +54,7 @@ func (a *API) describeUserScramCredentials(c *call, request *kmsg.DescribeUserSC
 			response.Results = append(response.Results, out)
 			continue
 		}
-		for _, credential := range of[name] {
+		for _, credential := range credentials {
 			out.CredentialInfos = append(out.CredentialInfos,
 				kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo{Mechanism: credential.Mechanism,
 					Iterations: credential.Iterations})
@@ -64,4 +62,13 @@ func (a *API) describeUserScramCredentials(c *call, request *kmsg.DescribeUserSC
 		response.Results = append(response.Results, out)
 	}
 	return response
+}
+
+func credentialsOf(image *metadata.Image, user string) (found []*metadata.UserScramCredentialRecord) {
+	for _, mechanism := range []int8{controller.ScramSHA256, controller.ScramSHA512} {
+		if credential := image.ScramCredential(user, mechanism); credential != nil {
+			found = append(found, credential)
+		}
+	}
+	return found
 }

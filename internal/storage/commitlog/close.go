@@ -110,6 +110,7 @@ func (l *Log) markClosed() {
 	l.seals.Close()
 	l.sealAndRelease(l.writer.pending, false)
 	l.writer.pending = nil
+	l.writer.producers.SetIndex(nil)
 	l.deleting.Close()
 	for _, s := range l.view.Load().segments {
 		s.ReleaseNames()

@@ -58,6 +58,7 @@ func open(o Options) (*Log, error) {
 		release(l.view.Load().segments)
 		return nil, fmt.Errorf("open log %s: %w", l.name, err)
 	}
+	l.writer.producers.SetIndex(o.ProducerIndex)
 	connect()
 	for _, s := range l.view.Load().segments {
 		if s.LacksIndexes() { // the rebuild would otherwise delay the first requests

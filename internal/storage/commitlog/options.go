@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/disk/filecache"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/integrity/selfheal"
 	"tidemark/internal/storage/segment"
@@ -125,6 +126,8 @@ type Options struct {
 	// TimeStepsMinBytes is the minimum size of a batch whose record timestamps a lookup caches in Pages; 0 means 16 KiB.
 	TimeStepsMinBytes int32
 
+	// ProducerIndex, if not nil, lists the producers of the log while it is open.
+	ProducerIndex *producerstate.Index
 	// ProducerIDExpirationMs is producer.id.expiration.ms; 0 means Kafka's default of one day.
 	ProducerIDExpirationMs int64
 	// VerifyTransactions rejects transactional batches that open a transaction without [AppendOptions.VerifiedTransaction]

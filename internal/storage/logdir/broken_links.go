@@ -155,7 +155,7 @@ func (m *Manager) loadLinked(l *brokenLink) error {
 	m.mu.Lock()
 	delete(m.links, f.tp)
 	if a.Assigned {
-		m.logs[f.tp] = e
+		m.putLog(f.tp, e)
 	}
 	m.mu.Unlock()
 	m.saveOffsets(f.dir)

@@ -71,8 +71,8 @@ func (m *Manager) syncRecoveries(d *directory) (err error) {
 
 func (m *Manager) recoveryPoints(d *directory) checkpoint.Offsets {
 	points := m.brokenLinkEntries(d, d.recoveryPoints)
-	for tp, log := range m.checkpointedLogs(d) {
-		points[tp] = log.RecoveryPoint()
+	for tp, e := range m.checkpointedEntries(d) {
+		points[tp] = e.log.RecoveryPoint()
 	}
 	for tp, e := range m.inMemory() {
 		if e.dir == d {
@@ -100,20 +100,20 @@ func (m *Manager) saveOffsets(d *directory) {
 	}
 }
 
-// checkpointedLogs iterates over the logs that belong in a directory's checkpoint files. As in Kafka, that includes
+// checkpointedEntries iterates over the logs that belong in a directory's checkpoint files. As in Kafka, that includes
 // future replicas, unless the same directory also serves the partition. The loop's body runs under mu.
-func (m *Manager) checkpointedLogs(d *directory) iter.Seq2[kafka.TopicPartition, *commitlog.Log] {
-	return func(yield func(kafka.TopicPartition, *commitlog.Log) bool) {
+func (m *Manager) checkpointedEntries(d *directory) iter.Seq2[kafka.TopicPartition, *entry] {
+	return func(yield func(kafka.TopicPartition, *entry) bool) {
 		m.mu.RLock()
 		defer m.mu.RUnlock()
 		for tp, e := range m.logs {
-			if e.dir.path == d.path && !yield(tp, e.log) {
+			if e.dir.path == d.path && !yield(tp, e) {
 				return
 			}
 		}
 		for tp, e := range m.futures {
 			served := m.logs[tp]
-			if e.dir.path == d.path && (served == nil || served.dir.path != d.path) && !yield(tp, e.log) {
+			if e.dir.path == d.path && (served == nil || served.dir.path != d.path) && !yield(tp, e) {
 				return
 			}
 		}

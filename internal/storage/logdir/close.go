@@ -61,10 +61,11 @@ func (m *Manager) closeDirectory(d *directory, loaded bool, brokerEpoch int64) e
 		}
 		return nil
 	}
-	flushed := m.flushStarts(d)
-	points, starts := m.brokenLinkEntries(d, d.recoveryPoints), m.startOffsets(d)
-	for tp, log := range m.checkpointedLogs(d) {
-		points[tp] = log.EndOffset()
+	flushed := m.flushStarts(logs)
+	points, starts := m.brokenLinkEntries(d, d.recoveryPoints), m.unreachableStarts(d)
+	addStarts(starts, m.checkpointedEntries(d))
+	for tp, e := range m.checkpointedEntries(d) {
+		points[tp] = e.log.EndOffset()
 	}
 	if err := cmp.Or(m.closeLogs(d, logs), flushed); err != nil {
 		return err

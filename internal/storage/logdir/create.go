@@ -171,7 +171,7 @@ func (m *Manager) commitCreated(begun []*creation) {
 			continue
 		}
 		m.mu.Lock()
-		m.logs[c.Partition] = &entry{log: c.made.Log, dir: c.dir, whole: c.whole, created: true}
+		m.putLog(c.Partition, &entry{log: c.made.Log, dir: c.dir, whole: c.whole, created: true})
 		m.mu.Unlock()
 	}
 	if m.opts.Replicated {
@@ -187,13 +187,9 @@ func (m *Manager) chooser() func() *directory {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	count := map[*directory]int{}
-	if len(m.dirs) > 1 {
-		for _, e := range m.logs {
-			count[e.dir]++
-		}
-	}
 	var online, cordoned []*directory
 	for _, d := range m.dirs {
+		count[d] = d.partitions
 		switch {
 		case d.failure != nil:
 		case slices.Contains(m.cordoned, d.path):

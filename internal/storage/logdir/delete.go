@@ -64,7 +64,7 @@ func (m *Manager) detach(tp kafka.TopicPartition) (*directory, error) {
 	}
 	m.mu.Lock()
 	e, ok := m.logs[tp]
-	delete(m.logs, tp)
+	m.removeLog(tp)
 	delete(m.misplaced, tp)
 	m.mu.Unlock()
 	if !ok {

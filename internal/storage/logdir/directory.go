@@ -36,6 +36,7 @@ type directory struct {
 	indexBuilds indexBuilds
 	identityErr error // set if meta.properties is missing or invalid in a directory with data; see Manager.RestoreID
 	failure     error // guarded by Manager.mu; why the directory is offline
+	partitions  int   // guarded by Manager.mu; its entries in Manager.logs
 	// retry means that the directory may come online later, because it failed before any of its partitions had a role.
 	// Manager.mu guards it.
 	retry   bool
@@ -44,8 +45,9 @@ type directory struct {
 	flushSlots chan struct{} // see MaxConcurrentFlushes
 	// checkpointMu serializes the writers of checkpoints, which share the names of the temporary files. It is taken before
 	// Manager.mu.
-	checkpointMu locks.Mutex
-	saved        savedCheckpoints // guarded by checkpointMu
+	checkpointMu  locks.Mutex
+	saved         savedCheckpoints // guarded by checkpointMu
+	waitingStarts waitingStarts
 	// full is set while some logs are open in memory because the disk is full. A disk that has run out of inodes is full
 	// even if it has free bytes.
 	full       atomic.Bool

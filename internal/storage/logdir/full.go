@@ -178,7 +178,7 @@ func (m *Manager) abandonInMemory() {
 		m.unclean[e.dir] = e.memory.partitionDir
 		m.abandoned[tp] = e
 		_ = e.log.Abandon() // it never fails
-		delete(m.logs, tp)
+		m.removeLog(tp)
 	}
 }
 
@@ -237,7 +237,7 @@ func (m *Manager) reopenOnDisk(tp kafka.TopicPartition, e *entry) error {
 	m.mu.Lock()
 	held := m.logs[tp] == e
 	if held {
-		m.logs[tp] = next
+		m.putLog(tp, next)
 	}
 	m.mu.Unlock()
 	if !held { // the partition was deleted meanwhile

@@ -166,7 +166,7 @@ func (m *Manager) loadPartitionDir(ctx context.Context, f foundDir, assign Assig
 		return nil
 	}
 	m.mu.Lock()
-	m.logs[f.tp] = e
+	m.putLog(f.tp, e)
 	if len(m.dirs) > 1 && a.Directory != f.dir.meta.DirectoryID {
 		m.misplaced[f.tp] = a.Directory
 	}
@@ -248,6 +248,7 @@ func (m *Manager) logOptions(f foundDir, whole vfs.Whole, a Assignment) commitlo
 		Changed:                func(log *commitlog.Log, found segment.Finding) { m.logChanged(d, log, found) },
 		DeferChecks:            true,
 		Memory:                 m.opts.Memory,
+		ProducerIndex:          &m.Producers,
 		ProducerIDExpirationMs: settings.ProducerIDExpirationMs,
 		VerifyTransactions:     settings.VerifyTransactions,
 	}

@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/jobs/cleaner"
 	"tidemark/internal/storage/jobs/scrub"
 	"tidemark/vfs"
@@ -22,6 +23,8 @@ import (
 type Manager struct {
 	// Writes tracks the appends to all directories.
 	Writes Writes
+	// Producers finds the open logs that a producer has written to.
+	Producers producerstate.Index
 
 	opts Options
 
@@ -114,16 +117,24 @@ func (m *Manager) Directories() []Directory {
 	out := make([]Directory, len(m.dirs))
 	for i, d := range m.dirs {
 		out[i] = Directory{Path: d.path, ID: d.meta.DirectoryID, Err: d.failure, IdentityErr: d.identityErr,
-			Formatted: d.formatted, Cordoned: slices.Contains(m.cordoned, d.path)}
-	}
-	for _, e := range m.logs {
-		for i, d := range m.dirs {
-			if e.dir == d {
-				out[i].Partitions++
-			}
-		}
+			Formatted: d.formatted, Cordoned: slices.Contains(m.cordoned, d.path), Partitions: d.partitions}
 	}
 	return out
+}
+
+// putLog adds or replaces the log of a partition. The caller holds mu.
+func (m *Manager) putLog(tp kafka.TopicPartition, e *entry) {
+	m.removeLog(tp)
+	m.logs[tp] = e
+	e.dir.partitions++
+}
+
+// removeLog does nothing for an unknown partition. The caller holds mu.
+func (m *Manager) removeLog(tp kafka.TopicPartition) {
+	if e := m.logs[tp]; e != nil {
+		delete(m.logs, tp)
+		e.dir.partitions--
+	}
 }
 
 // Log returns the log of a partition.
@@ -239,6 +250,22 @@ func (m *Manager) Locate() []LocatedLog {
 		all = append(all, LocatedLog{Partition: tp, Log: e.log, Dir: e.dir.path, Future: true})
 	}
 	return all
+}
+
+// LocateSome is like Locate, for distinct partitions.
+func (m *Manager) LocateSome(partitions iter.Seq[kafka.TopicPartition]) (found []LocatedLog) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	var futures []LocatedLog
+	for tp := range partitions {
+		if e := m.logs[tp]; e != nil {
+			found = append(found, LocatedLog{Partition: tp, Log: e.log, Dir: e.dir.path})
+		}
+		if e := m.futures[tp]; e != nil {
+			futures = append(futures, LocatedLog{Partition: tp, Log: e.log, Dir: e.dir.path, Future: true})
+		}
+	}
+	return append(found, futures...)
 }
 
 // Space returns the total and usable bytes of a log directory's disk, or -1 if they are unknown.

@@ -111,6 +111,6 @@ func (m *Manager) failSwitch(mv *move, original *entry, renamed bool) {
 func (m *Manager) serveFuture(mv *move) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.logs[mv.tp] = mv.future
+	m.putLog(mv.tp, mv.future)
 	delete(m.futures, mv.tp)
 }

@@ -74,7 +74,9 @@ func (m *Manager) retractDeleted(d *directory, tp kafka.TopicPartition) {
 func (m *Manager) retract(d *directory) error {
 	kept := m.notOpenOnDisk(d)
 	logs := make(map[kafka.TopicPartition]*commitlog.Log, len(d.saved.highWatermarks.entries))
-	maps.Insert(logs, m.checkpointedLogs(d))
+	for tp, e := range m.checkpointedEntries(d) {
+		logs[tp] = e.log
+	}
 	for _, f := range m.checkpointFiles(d) {
 		err := f.edit(func(tp kafka.TopicPartition, offset int64) (int64, bool) {
 			if log := logs[tp]; log != nil && !kept[tp] {

@@ -131,6 +131,7 @@ func (m *Manager) abandon(d *directory) {
 			}
 		}
 	}
+	d.partitions = 0
 	maps.DeleteFunc(m.links, func(_ kafka.TopicPartition, l *brokenLink) bool { return l.dir == d })
 }
 

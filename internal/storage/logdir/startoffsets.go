@@ -2,39 +2,113 @@ package logdir
 
 import (
 	"errors"
+	"iter"
+	"maps"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/vfs"
 )
 
-// SaveStartOffsets makes the log start offsets durable, with one checkpoint for each directory in which one has risen.
-// commitlog.Log.DurableStartOffset shows the result for each log.
-func (m *Manager) SaveStartOffsets() {
+// SaveStartOffsets makes the log start offsets of some partitions durable, with one checkpoint for each directory in
+// which one has risen. It visits no other log. commitlog.Log.DurableStartOffset shows the result for each log.
+func (m *Manager) SaveStartOffsets(partitions ...kafka.TopicPartition) {
 	m.eachOnline(func(d *directory) error {
-		for _, log := range m.onlineLogs(d) {
-			if log.DurableStartOffset() < log.StartOffset() && !m.isClosed() {
-				return m.checkpointStartOffsets(d)
-			}
+		logs := m.unsavedStarts(d, partitions)
+		if len(logs) == 0 {
+			return nil
 		}
-		return nil
+		flushErr := m.flushStarts(slices.Collect(maps.Values(logs)))
+		if flushErr != nil && !commitlog.IsFull(flushErr) {
+			return flushErr
+		}
+		d.waitingStarts.add(partitions)
+		d.checkpointMu.Lock()
+		defer d.checkpointMu.Unlock()
+		// Another caller may have taken these partitions. If its write has failed, this one must see the error too.
+		logs = m.unsavedStarts(d, append(d.waitingStarts.take(), partitions...))
+		if len(logs) == 0 {
+			return flushErr
+		}
+		others := checkpoint.Offsets{}
+		maps.Copy(others, d.saved.startOffsets.entries)
+		for tp := range logs {
+			delete(others, tp)
+		}
+		return errors.Join(flushErr, d.writeStarts(others, maps.All(logs)))
 	})
 }
 
-// checkpointStartOffsets writes the log start offset checkpoint. On a full disk it falls back to marker files
-// (startmarkers.go), but still returns the error.
+// waitingStarts holds the partitions whose callers of SaveStartOffsets wait for checkpointMu, so that they share the
+// next checkpoint.
+type waitingStarts struct {
+	mu         locks.Mutex
+	partitions []kafka.TopicPartition
+}
+
+func (w *waitingStarts) add(partitions []kafka.TopicPartition) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.partitions = append(w.partitions, partitions...)
+}
+
+func (w *waitingStarts) take() []kafka.TopicPartition {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	taken := w.partitions
+	w.partitions = nil
+	return taken
+}
+
+// unsavedStarts returns those of the partitions that are in a directory, and whose log start offset is not durable.
+func (m *Manager) unsavedStarts(d *directory, partitions []kafka.TopicPartition) map[kafka.TopicPartition]*entry {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	if m.closed || d.failure != nil {
+		return nil
+	}
+	logs := map[kafka.TopicPartition]*entry{}
+	for _, tp := range partitions {
+		if e := m.logs[tp]; e != nil && e.dir == d && e.log.DurableStartOffset() < e.log.StartOffset() {
+			logs[tp] = e
+		}
+	}
+	return logs
+}
+
+// checkpointStartOffsets writes the log start offsets of all logs in a directory.
 func (m *Manager) checkpointStartOffsets(d *directory) error {
-	flushErr := m.flushStarts(d)
+	flushErr := m.flushStarts(m.entriesIn(d))
 	if flushErr != nil && !commitlog.IsFull(flushErr) {
 		return flushErr
 	}
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
-	risen := m.risenStarts(d) // read first, so that the entries written below are at least as high
-	entries, file := m.startOffsets(d), &d.saved.startOffsets
+	return errors.Join(flushErr, d.writeStarts(m.unreachableStarts(d), m.checkpointedEntries(d)))
+}
+
+func (m *Manager) flushStarts(logs []*entry) error {
+	var group errgroup.Group
+	group.SetLimit(diskWorkers)
+	for _, e := range logs {
+		if e.log.StartNeedsFlush() {
+			group.Go(e.log.FlushStart)
+		} else if _, listed := e.log.FlushedStart(); listed && m.opts.Replicated && e.log.EpochsPending() {
+			group.Go(e.log.FlushEpochs) // they must confirm the entry, but a full disk may have delayed them
+		}
+	}
+	return group.Wait()
+}
+
+// writeStarts adds the logs to entries and writes the result as the log start offset checkpoint. On a full disk it
+// falls back to marker files (startmarkers.go), but still returns the error. The caller holds checkpointMu.
+func (d *directory) writeStarts(entries checkpoint.Offsets, logs iter.Seq2[kafka.TopicPartition, *entry]) error {
+	risen, file := addStarts(entries, logs), &d.saved.startOffsets
 	err := file.write(entries)
 	if err != nil && !vfs.IsFull(err) {
 		return err
@@ -49,20 +123,7 @@ func (m *Manager) checkpointStartOffsets(d *directory) error {
 		}
 		r.log.StartCheckpointed(r.offset)
 	}
-	return errors.Join(flushErr, err)
-}
-
-func (m *Manager) flushStarts(d *directory) error {
-	var group errgroup.Group
-	group.SetLimit(diskWorkers)
-	for _, e := range m.entriesIn(d) {
-		if e.log.StartNeedsFlush() {
-			group.Go(e.log.FlushStart)
-		} else if _, listed := e.log.FlushedStart(); listed && m.opts.Replicated && e.log.EpochsPending() {
-			group.Go(e.log.FlushEpochs) // they must confirm the entry, but a full disk may have delayed them
-		}
-	}
-	return group.Wait()
+	return err
 }
 
 // risenStart is an advanced log start offset for which the log is flushed, but the checkpoint is not written yet.
@@ -72,30 +133,29 @@ type risenStart struct {
 	offset int64
 }
 
-func (m *Manager) risenStarts(d *directory) (risen []risenStart) {
-	for tp, log := range m.checkpointedLogs(d) {
-		offset, _ := log.FlushedStart() // an unconfirmed offset is above the log start offset, and must get no marker
-		if offset = min(offset, log.StartOffset()); offset > log.DurableStartOffset() {
-			risen = append(risen, risenStart{tp, log, offset})
+// addStarts adds the log start offsets that cannot be derived from segment names. It returns the offsets that become
+// durable when the entries are written.
+func addStarts(entries checkpoint.Offsets, logs iter.Seq2[kafka.TopicPartition, *entry]) (risen []risenStart) {
+	for tp, e := range logs {
+		flushed, needsEntry := e.log.FlushedStart()
+		start := e.log.StartOffset()
+		if e.memory != nil && start > 0 {
+			entries[tp] = start // the segments on the disk may begin earlier
+		} else if needsEntry {
+			entries[tp] = flushed
+		}
+		// An unconfirmed offset is above the log start offset, and must get no marker.
+		if offset := min(flushed, start); offset > e.log.DurableStartOffset() {
+			risen = append(risen, risenStart{tp, e.log, offset})
 		}
 	}
 	return risen
 }
 
-// startOffsets returns the log start offsets that cannot be derived from segment names. Unreachable partitions keep
-// their old entries, because their deleted records would otherwise reappear.
-func (m *Manager) startOffsets(d *directory) checkpoint.Offsets {
+// unreachableStarts returns the entries of the partitions without an open log, whose deleted records would otherwise
+// reappear.
+func (m *Manager) unreachableStarts(d *directory) checkpoint.Offsets {
 	starts := m.brokenLinkEntries(d, d.startOffsets)
-	for tp, log := range m.checkpointedLogs(d) {
-		if start, needsEntry := log.FlushedStart(); needsEntry {
-			starts[tp] = start
-		}
-	}
-	for tp, e := range m.inMemory() {
-		if start := e.log.StartOffset(); e.dir == d && start > 0 {
-			starts[tp] = start // the segments on the disk may begin earlier
-		}
-	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	for tp, e := range m.abandoned {

@@ -2,14 +2,17 @@ package logdir
 
 import (
 	"io/fs"
+	"maps"
 	"math/rand/v2"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
@@ -66,7 +69,8 @@ func (s *startTest) fill(tp kafka.TopicPartition) *commitlog.Log {
 func (s *startTest) deleteRecords(before, wantDurable int64) {
 	s.t.Helper()
 	must.Succeed(s.t, s.log.SetStartOffset(before))
-	if s.SaveStartOffsets(); s.log.DurableStartOffset() != wantDurable || anyOffline(s.Manager) {
+	s.SaveStartOffsets(partitionA)
+	if s.log.DurableStartOffset() != wantDurable || anyOffline(s.Manager) {
 		s.t.Fatalf("durable start %d, want %d: %+v", s.log.DurableStartOffset(), wantDurable, s.Directories())
 	}
 }
@@ -102,10 +106,53 @@ func TestStartOffsetsShareOneCheckpoint(t *testing.T) {
 		must.Succeed(t, s.fill(kafka.TopicPartition{Topic: "many", Partition: i}).SetStartOffset(3))
 	}
 	s.checkpoints = 0
-	s.SaveStartOffsets()
-	s.SaveStartOffsets()
+	s.SaveStartOffsets(s.Partitions()...)
+	s.SaveStartOffsets(s.Partitions()...)
 	starts := must.Value(checkpoint.ReadOffsets(s.mem, "/one/"+checkpoint.LogStartOffsetFile))
 	if s.checkpoints != 1 || len(starts) != 5 {
+		t.Errorf("%d checkpoints have stored %v", s.checkpoints, starts)
+	}
+}
+
+func TestSavingOneStartOffsetKeepsTheEntriesOfOtherLogs(t *testing.T) {
+	s := newStartTest(t, false)
+	saved, unsaved := kafka.TopicPartition{Topic: "saved"}, kafka.TopicPartition{Topic: "unsaved"}
+	must.Succeed(t, s.fill(saved).SetStartOffset(5))
+	s.SaveStartOffsets(saved)
+	later := s.fill(unsaved)
+	must.Succeed(t, later.SetStartOffset(7))
+	s.deleteRecords(3, 3)
+	starts := must.Value(checkpoint.ReadOffsets(s.mem, "/one/"+checkpoint.LogStartOffsetFile))
+	if want := (checkpoint.Offsets{partitionA: 3, saved: 5}); !maps.Equal(starts, want) {
+		t.Errorf("the checkpoint has %v, want %v", starts, want)
+	}
+	if got := later.DurableStartOffset(); got != 0 {
+		t.Errorf("the log without an entry reports the durable start %d", got)
+	}
+}
+
+func TestConcurrentCallersShareACheckpointOfStartOffsets(t *testing.T) {
+	const callers = 5
+	s := newStartTest(t, false)
+	for i := range int32(callers) {
+		must.Succeed(t, s.fill(kafka.TopicPartition{Topic: "many", Partition: i}).SetStartOffset(3))
+	}
+	s.checkpoints = 0
+	d := s.allDirs()[0]
+	d.checkpointMu.Lock()
+	var saving sync.WaitGroup
+	for i := range int32(callers) {
+		saving.Go(func() { s.SaveStartOffsets(kafka.TopicPartition{Topic: "many", Partition: i}) })
+	}
+	eventually.True(t, "all callers to wait", func() bool {
+		d.waitingStarts.mu.Lock()
+		defer d.waitingStarts.mu.Unlock()
+		return len(d.waitingStarts.partitions) == callers
+	})
+	d.checkpointMu.Unlock()
+	saving.Wait()
+	starts := must.Value(checkpoint.ReadOffsets(s.mem, "/one/"+checkpoint.LogStartOffsetFile))
+	if s.checkpoints != 1 || len(starts) != callers {
 		t.Errorf("%d checkpoints have stored %v", s.checkpoints, starts)
 	}
 }

@@ -23,6 +23,7 @@ type Options struct {
 type Manager struct {
 	o         Options
 	producers longMap[*Entry]
+	index     *Index  // may be nil
 	snapshots []int64 // offsets of the snapshot files, ascending
 
 	ongoing      txnList // open transactions
@@ -72,15 +73,26 @@ func (m *Manager) Duplicate(b Batch) (StoredBatch, bool) {
 func (m *Manager) Apply(u *Update) {
 	for producerID, p := range u.pending.all {
 		if e, ok := m.producers.get(producerID); ok {
+			before := e.ProducerEpoch
 			e.merge(&p.updated)
+			m.reindex(producerID, before, e.ProducerEpoch)
 		} else {
-			e := p.updated
-			m.producers.put(producerID, &e)
+			m.put(p.updated)
 		}
 	}
 	for _, t := range u.started {
 		m.ongoing.put(t)
 	}
+}
+
+// put adds a producer, or replaces its state.
+func (m *Manager) put(e Entry) {
+	before := int16(NoEpoch)
+	if old, ok := m.producers.get(e.ProducerID); ok {
+		before = old.ProducerEpoch
+	}
+	m.producers.put(e.ProducerID, &e)
+	m.reindex(e.ProducerID, before, e.ProducerEpoch)
 }
 
 // Replay applies one stored batch and advances the end offset. It never rejects an epoch or sequence. If the batch ends
@@ -148,17 +160,25 @@ func (m *Manager) SetExpiration(ms int64) { m.o.ExpirationMs = ms }
 
 // Expire removes the producers that have no open transaction and whose last timestamp is at least ExpirationMs old.
 func (m *Manager) Expire(nowMs int64) (removed int) {
-	return m.producers.removeIf(func(e *Entry) bool { return m.expired(e, nowMs) })
+	return m.producers.removeIf(func(e *Entry) bool {
+		if !m.expired(e, nowMs) {
+			return false
+		}
+		m.reindex(e.ProducerID, e.ProducerEpoch, NoEpoch)
+		return true
+	})
 }
 
 // clear forgets all producers and transactions.
 func (m *Manager) clear() {
+	m.unindexAll()
 	m.producers.clear()
 	m.ongoing, m.unreplicated = nil, nil
 }
 
 // Reset replaces the producers and their open transactions.
 func (m *Manager) Reset(entries []Entry) {
+	m.unindexAll()
 	m.producers.clear()
 	m.ongoing = nil
 	for _, e := range entries {

@@ -195,7 +195,7 @@ func (m *Manager) read(offset int64) ([]Entry, error) {
 }
 
 func (m *Manager) loadEntry(e Entry) {
-	m.producers.put(e.ProducerID, &e)
+	m.put(e)
 	if first := e.CurrentTxnFirstOffset; first != NoOffset {
 		m.ongoing.put(ongoingTxn{producerID: e.ProducerID, firstOffset: first})
 	}
