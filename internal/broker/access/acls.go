@@ -30,10 +30,12 @@ func (a ACLs) Follow(source quorum.Source) {
 // first call, so it must not be given an image that lacks some of the cluster's ACLs.
 func (a ACLs) Follower() (apply func(*metadata.Image)) {
 	inForce, warn := metadata.NewImage(), sync.OnceFunc(a.warn)
+	first := true
 	return func(image *metadata.Image) {
 		if a.Settings != nil {
-			a.change(inForce, image)
+			a.change(inForce, image, first)
 			inForce = image
+			first = false
 			warn()
 		}
 	}
@@ -44,9 +46,13 @@ func (a ACLs) Load(image *metadata.Image) { a.Follower()(image) }
 
 // change applies the ACL differences between two images. An ACL whose host is a CIDR range grants access only once
 // metadata.version rules out brokers older than Kafka 4.4, so that all brokers make the same decision.
-func (a ACLs) change(before, after *metadata.Image) {
+func (a ACLs) change(before, after *metadata.Image, first bool) {
 	removed, added := controller.ACLChanges(before, after)
-	a.Authorizer.Change(removed, added, metadata.NeedsKafka44(after.MetadataVersion()))
+	networks := metadata.NeedsKafka44(after.MetadataVersion())
+	// Each change makes all fetch sessions check all their partitions again.
+	if first || len(removed)+len(added) > 0 || networks != metadata.NeedsKafka44(before.MetadataVersion()) {
+		a.Authorizer.Change(removed, added, networks)
+	}
 }
 
 // warn logs settings that lock out the operator or that protect nothing.
