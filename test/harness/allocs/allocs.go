@@ -11,6 +11,15 @@ import (
 // attempts allows for a goroutine that moves between processors, each of which has its own part of a sync.Pool.
 const attempts = 50
 
+// Bytes returns what the whole process allocates during one call of run.
+func Bytes(run func()) uint64 {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	run()
+	runtime.ReadMemStats(&after)
+	return after.TotalAlloc - before.TotalAlloc
+}
+
 // AtMost fails the test unless some call of run stays within the limit. Other goroutines can only add to the count, so
 // the lowest one is the operation's own. Do not call it from a parallel test, or with the race detector, which makes a
 // sync.Pool drop a quarter of its items.
@@ -19,11 +28,7 @@ func AtMost(t testing.TB, limit uint64, run func()) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a garbage collection would empty the weak pools
 	lowest := uint64(math.MaxUint64)
 	for range attempts {
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		run()
-		runtime.ReadMemStats(&after)
-		if lowest = min(lowest, after.TotalAlloc-before.TotalAlloc); lowest <= limit {
+		if lowest = min(lowest, Bytes(run)); lowest <= limit {
 			return
 		}
 	}
