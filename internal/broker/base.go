@@ -110,7 +110,8 @@ func newBaseNode(p *process, t baseOptions) (*baseNode, error) {
 		MutationWindows: quota.Windows{Num: int(c.ControllerQuotaWindows), Size: c.ControllerQuotaWindow}})
 
 	b.metrics = monitor.New(monitor.Options{Version: p.opts.Version, Ready: p.ready.Load, Verdict: &b.verdict,
-		Broker: t.servesClients, Logger: p.log})
+		Broker: t.servesClients, Logger: p.log,
+		MaxSeries: func() int { return budget.MaxSeries(b.settings.Node(), p.memoryLimit.Bytes()) }})
 	b.metrics.WatchLogs(&b.logMetrics)
 	b.metrics.WatchMetadataRepairs(b.metadataRepairs.Load)
 	b.metrics.WatchCaches(b.files, b.pages)

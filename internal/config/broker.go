@@ -93,6 +93,7 @@ type Broker struct {
 	APIVersions    string        // wide or kafka
 	LookupSlow     time.Duration // negative disables the slow lookup log
 	MemoryBytes    int64
+	MaxSeries      int32
 	OpenFiles      int32 // 0 derives it from the process's descriptor limit
 
 	KeepDeletedTopics *time.Duration // nil to use LogSegmentDeleteDelay
@@ -287,6 +288,7 @@ func (b *Broker) fillOwn(n *Node) {
 	b.APIVersions = n.text("tidemark.api.versions")
 	b.LookupSlow = n.ms(slowLookupKey)
 	b.MemoryBytes = n.long(MemoryKey)
+	b.MaxSeries = n.int(MaxSeriesKey)
 	b.OpenFiles = n.int("tidemark.open.files")
 	if _, set := n.effective["tidemark.deleted.topics.keep.ms"]; set {
 		b.KeepDeletedTopics = new(n.ms("tidemark.deleted.topics.keep.ms"))

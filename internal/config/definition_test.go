@@ -10,7 +10,7 @@ import (
 
 func TestDefinitionsHold(t *testing.T) {
 	counts := map[*Definitions]int{topicDefinitions(): 41, BrokerKeys(): 379, GroupKeys(): 27, ClientMetricsKeys(): 3,
-		ownDefinitions(): 22}
+		ownDefinitions(): 23}
 	for d, want := range counts {
 		if d.Len() != want || len(d.Names()) != want {
 			t.Errorf("%d keys, %d names, want %d", d.Len(), len(d.Names()), want)

@@ -32,10 +32,13 @@ const (
 	RecoveryRehearse = "rehearse"
 )
 
+// MaxSeriesKey limits the series of a scrape.
+const MaxSeriesKey = "tidemark.metrics.max.series"
+
 const slowLookupKey = "tidemark.lookup.slow.ms"
 
 // dynamicOwnKeys are the tidemark.* keys that can be changed dynamically. Kafka stores them like any unknown key.
-var dynamicOwnKeys = []string{keyIndexTopicsKey, slowLookupKey}
+var dynamicOwnKeys = []string{keyIndexTopicsKey, slowLookupKey, MaxSeriesKey}
 
 // ownKeys are Tidemark's own broker keys. Kafka ignores them, so that one server.properties serves both. Their
 // descriptions appear in the help of "tidemark serve" and in doc/reference/configuration.md.
@@ -70,6 +73,9 @@ var ownKeys = []Definition{
 	key(MemoryLimitKey, Long, "0", atLeast(-1), Medium,
 		"Memory in bytes that the process stays below, if necessary by rejecting work: at least 67108864, 0 for the "+
 			"limit of its cgroup, or -1 for none."),
+	key(MaxSeriesKey, Int, "100000", atLeast(0), Medium,
+		"Number of series above which /metrics omits the details of groups, topics and partitions; if not set, at most "+
+			"one for each 16 KiB of the memory limit, but at least 10000."),
 	key("tidemark.oauth.unsecured", Boolean, "false", nil, Low,
 		"Whether OAUTHBEARER without a validator accepts unsigned tokens, which any client can forge. Only for tests."),
 	nullKey("tidemark.open.files", Int, atLeast(16), Medium,

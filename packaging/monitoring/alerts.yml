@@ -369,4 +369,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "There are too many groups to show the lag of each"
-          description: "Delete unused groups, or alert on tidemark_max_lag_seconds."
+          description: "Raise tidemark.metrics.max.series, delete unused groups, or alert on tidemark_max_lag_seconds."
+      - alert: TidemarkMetricsOmitted
+        expr: tidemark_metrics_omitted_series{detail!="group"} > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Scrapes omit the {{ $value }} series of the detail {{ $labels.detail }}"
+          description: "Raise tidemark.metrics.max.series, or silence this alert for a detail that you do not need."

@@ -17,6 +17,7 @@ const (
 	remoteCacheShare = 8
 	uploadShare      = 16
 	cleanerShare     = 16
+	scrapeShare      = 16
 )
 
 // NoLimit is the memory limit of a process that has none.
@@ -82,4 +83,18 @@ const minCleanerThreadBytes = 4 << 20
 // configured size, because a smaller map only means more cleaning passes.
 func CleanerBytes(c *config.Broker, limit int64) int64 {
 	return min(c.LogCleanerDedupeBufferSize, max(limit/cleanerShare, int64(c.LogCleanerThreads)*minCleanerThreadBytes))
+}
+
+const (
+	seriesBytes      = 1 << 10 // what a series takes during a scrape
+	minDefaultSeries = 10_000
+)
+
+// MaxSeries returns the limit on the series of a scrape. The memory limit lowers only the default.
+func MaxSeries(n *config.Node, limit int64) int {
+	series := int64(n.Broker().MaxSeries)
+	if !n.IsSet(config.MaxSeriesKey) {
+		series = min(series, max(limit/scrapeShare/seriesBytes, minDefaultSeries))
+	}
+	return int(series)
 }

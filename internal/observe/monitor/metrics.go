@@ -29,9 +29,11 @@ type Options struct {
 	Version string
 	Broker  bool // false on a dedicated controller
 	// Ready reports whether startup has finished and shutdown has not begun.
-	Ready   func() bool
-	Verdict *health.Verdict
-	Logger  *slog.Logger
+	Ready func() bool
+	// MaxSeries returns the current limit on the series of a scrape.
+	MaxSeries func() int
+	Verdict   *health.Verdict
+	Logger    *slog.Logger
 }
 
 // Metrics holds the metrics of one node. Each component is added when it starts, while scrapes may already be running.
@@ -49,6 +51,8 @@ type Metrics struct {
 	startTook  atomic.Int64 // ns
 	standalone atomic.Bool
 	replicas   atomic.Pointer[replica.Manager]
+
+	omitted atomic.Value // the details that the last scrape omitted, as a string
 
 	scraping await.Mutex // guards node
 	node     *Node       // nil during startup and shutdown

@@ -132,7 +132,7 @@ func (a *apiMetrics) read(s *samples, api string) {
 	requests := a.requests.Load()
 	s.addInt(requestCount, requests, api)
 	s.addHistogram(requestTime, t.total.snapshot(), api)
-	if requests == 0 && t == (apiTimes{}) { // most APIs are never used, and their series count against maxSeries
+	if requests == 0 && t == (apiTimes{}) { // most APIs are never used, and their series count against the limit
 		return
 	}
 	s.addInt(apiRequestBytes, a.bytes.Load(), api)

@@ -12,7 +12,8 @@ import (
 )
 
 func newMetrics() *Metrics {
-	return New(Options{Version: "v1", Ready: func() bool { return true }, Logger: slog.New(slog.DiscardHandler)})
+	return New(Options{Version: "v1", Ready: func() bool { return true }, Logger: slog.New(slog.DiscardHandler),
+		MaxSeries: func() int { return 10_000 }})
 }
 
 func countRequest(m server.Metrics) {

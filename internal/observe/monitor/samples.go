@@ -12,7 +12,9 @@ import (
 // samples holds values that were read for one scrape. It is a [prometheus.Collector].
 type samples struct {
 	kept   []sample
-	series int // number of series added; those beyond maxSeries are counted but not kept
+	series int // number of series added
+	// most is the number of series beyond which none are kept, because the scrape omits them anyway. 0 keeps all.
+	most int
 }
 
 type sample struct {
@@ -30,9 +32,12 @@ type distribution struct {
 
 // add adds a value of a counter or a gauge. labels are in the order of the declaration, and may hold any bytes.
 func (s *samples) add(d *metric, value float64, labels ...string) {
-	if s.series++; s.series <= maxSeries {
-		s.kept = append(s.kept, sample{metric: d, labels: labelValues(labels), value: value})
+	s.series++
+	if s.most > 0 && s.series > s.most {
+		s.kept = nil
+		return
 	}
+	s.kept = append(s.kept, sample{metric: d, labels: labelValues(labels), value: value})
 }
 
 func (s *samples) addInt(d *metric, value int64, labels ...string) {

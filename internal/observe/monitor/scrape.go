@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"runtime/debug"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -19,26 +20,54 @@ var (
 			"hangs.")
 	omittedSeries = ofBroker.gauge("tidemark_metrics_omitted_series",
 		"Series that were omitted to keep this scrape within its limit.", "detail")
+	seriesLimit = ofBroker.gauge("tidemark_metrics_max_series",
+		"Limit on the series of a scrape, from tidemark.metrics.max.series or the memory limit.")
 )
-
-// maxSeries limits the series of a scrape.
-const maxSeries = 10_000
 
 // Scrape writes all metrics as [ContentType]. timeout limits how long it waits for the coordinator and reads logs. A
 // scrape that is blocked for twice as long, or finds a disk stalled, omits the metrics of the [Node].
 func (m *Metrics) Scrape(w io.Writer, timeout time.Duration) {
-	node, blocked := m.readNode(timeout)
+	maxSeries := m.o.MaxSeries()
+	node, blocked := m.readNode(timeout, maxSeries)
 	ready := m.o.Ready()
 	if !ready { // shutdown closes the coordinator first, which would look like no groups and no lag
 		node, blocked = new(nodeSamples), false
 	}
 	node.totals.add(nodeReady, oneIf(ready))
 	node.totals.add(scrapeBlocked, oneIf(blocked))
+	node.totals.add(seriesLimit, float64(maxSeries))
 
 	families := m.gather(m.registry)
 	shown := prometheus.NewRegistry()
-	shown.MustRegister(node.fit(maxSeries - countSeries(families))...)
+	others := countSeries(families)
+	shown.MustRegister(node.fit(maxSeries - others)...)
+	m.logOmissions(node, maxSeries, others)
 	writeText(w, append(families, m.gather(shown)...))
+}
+
+// logOmissions logs a line if a scrape omits other details than the previous one. others is the number of series
+// outside of node.
+func (m *Metrics) logOmissions(node *nodeSamples, maxSeries, others int) {
+	if len(node.details) == 0 {
+		return // the node was not read
+	}
+	var names []string
+	needed := others + node.totals.series
+	for _, d := range node.details {
+		needed += d.series
+		if d.omitted {
+			names = append(names, d.name)
+		}
+	}
+	omitted := strings.Join(names, ",")
+	switch before, _ := m.omitted.Swap(omitted).(string); omitted {
+	case before:
+	case "":
+		m.o.Logger.Info("/metrics has all details again", "series", needed, "limit", maxSeries)
+	default:
+		m.o.Logger.Warn("/metrics omits details because they have too many series; raise tidemark.metrics.max.series "+
+			"to show them", "details", omitted, "needed", needed, "limit", maxSeries)
+	}
 }
 
 // gather logs errors instead of failing. The registry drops only the affected series, such as a duplicate or the
@@ -53,7 +82,7 @@ func (m *Metrics) gather(r *prometheus.Registry) []*dto.MetricFamily {
 
 // readNode collects the [Node] metrics, but gives up after a timeout. A hung disk keeps log locks held, and that is
 // when the operator most needs the other metrics. At most one goroutine stays blocked.
-func (m *Metrics) readNode(timeout time.Duration) (_ *nodeSamples, blocked bool) {
+func (m *Metrics) readNode(timeout time.Duration, maxSeries int) (_ *nodeSamples, blocked bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	waiting, stopWaiting := context.WithTimeout(context.Background(), 2*timeout)
@@ -65,7 +94,7 @@ func (m *Metrics) readNode(timeout time.Duration) (_ *nodeSamples, blocked bool)
 	}
 	read := make(chan *nodeSamples, 1)
 	go func() {
-		s := m.readNodeLocked(ctx)
+		s := m.readNodeLocked(ctx, maxSeries)
 		m.scraping.Unlock()
 		read <- s
 	}()
@@ -80,14 +109,14 @@ func (m *Metrics) readNode(timeout time.Duration) (_ *nodeSamples, blocked bool)
 }
 
 // readNodeLocked returns nil after a panic. As in the HTTP server, a bug here must not crash the broker.
-func (m *Metrics) readNodeLocked(ctx context.Context) *nodeSamples {
+func (m *Metrics) readNodeLocked(ctx context.Context, maxSeries int) *nodeSamples {
 	defer func() {
 		if failure := recover(); failure != nil {
 			m.o.Logger.Error("a scrape panicked", "panic", failure, "stack", string(debug.Stack()))
 			m.server.panics.Inc()
 		}
 	}()
-	s := new(nodeSamples)
+	s := &nodeSamples{maxSeries: maxSeries}
 	if m.node != nil {
 		m.node.read(ctx, s)
 	}
@@ -96,20 +125,22 @@ func (m *Metrics) readNodeLocked(ctx context.Context) *nodeSamples {
 
 // nodeSamples holds what one scrape has read from a [Node].
 type nodeSamples struct {
-	totals  samples // always shown
-	details []*seriesSet
+	maxSeries int
+	totals    samples // always shown
+	details   []*seriesSet
 }
 
 // seriesSet is a set of series whose number grows with the data, such as those of all partitions.
 type seriesSet struct {
-	name string
+	name    string
+	omitted bool // set by nodeSamples.fit
 	samples
 }
 
 // newSeriesSet returns a set of series that is exported completely or not at all, because a sum over a subset would be
-// wrong. If maxSeries is reached, earlier sets take precedence.
+// wrong. If the limit is reached, earlier sets take precedence.
 func (s *nodeSamples) newSeriesSet(name string) *samples {
-	d := &seriesSet{name: name}
+	d := &seriesSet{name: name, samples: samples{most: max(s.maxSeries, 1)}}
 	s.details = append(s.details, d)
 	return &d.samples
 }
@@ -120,12 +151,14 @@ func (s *nodeSamples) fit(room int) []prometheus.Collector {
 	shown := []prometheus.Collector{&s.totals}
 	room -= s.totals.series + len(s.details)
 	for _, d := range s.details {
-		omitted := d.series
-		if d.series <= room {
-			room, omitted = room-d.series, 0
-			shown = append(shown, &d.samples)
+		d.omitted = d.series > max(room, 0)
+		if d.omitted {
+			s.totals.add(omittedSeries, float64(d.series), d.name)
+			continue
 		}
-		s.totals.add(omittedSeries, float64(omitted), d.name)
+		room -= d.series
+		shown = append(shown, &d.samples)
+		s.totals.add(omittedSeries, 0, d.name)
 	}
 	return shown
 }

@@ -123,7 +123,7 @@ func TestDetailIsShownWholeOrNotAtAll(t *testing.T) {
 	for _, c := range []struct{ groups, omittedGroups, omittedTopics, series int }{
 		{9996, 0, 0, 10000}, {9997, 0, 1, 10000}, {9998, 9998, 0, 4}, {50000, 50000, 0, 4},
 	} {
-		var s nodeSamples
+		s := nodeSamples{maxSeries: 10_000}
 		groups := s.newSeriesSet("group")
 		s.newSeriesSet("topic").add(topicSize, 1, "t")
 		s.totals.add(totalLagRecords, 7)
@@ -131,7 +131,7 @@ func TestDetailIsShownWholeOrNotAtAll(t *testing.T) {
 			groups.add(groupMembers, 1, strconv.Itoa(i))
 		}
 		shown := prometheus.NewRegistry()
-		shown.MustRegister(s.fit(maxSeries)...)
+		shown.MustRegister(s.fit(s.maxSeries)...)
 		var text strings.Builder
 		writeText(&text, newMetrics().gather(shown))
 		if n := countLines(text.String()); n != c.series {

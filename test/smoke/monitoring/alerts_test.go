@@ -58,6 +58,8 @@ func TestAlertsOnFaults(t *testing.T) {
 		{"ShareStateUnavailable", "share_state_retries_total", []alertCase{
 			{"rising", "0+5x20", "", map[int]bool{10: false, 20: true}},
 			{"failover, then a restart", "0 9x9 0x9", "", map[int]bool{3: false, 20: false}}}},
+		{"MetricsOmitted", "metrics_omitted_series", []alertCase{
+			{"lasting, then a higher limit", "0 9x70 0x5", "", map[int]bool{30: false, 70: true, 73: false}}}},
 		{"CertificateExpires", "certificate_expiry_seconds", []alertCase{
 			{"expiry and renewal", "1300000 1200000 -5 7000000", "", map[int]bool{0: false, 1: true, 2: true, 3: false}}}},
 	} {
