@@ -1,6 +1,7 @@
 package listeners
 
 import (
+	"context"
 	"crypto/rand"
 	"crypto/tls"
 	"fmt"
@@ -66,7 +67,9 @@ func (s *Set) dialer(listener, mechanismKey string) (d *peer.Dialer, err error) 
 }
 
 func (s *Set) dialerWithoutLogin(l config.Listener) (d *peer.Dialer, err error) {
-	d = &peer.Dialer{ClientID: fmt.Sprintf("tidemark-%d", s.config().NodeID), Clock: time.Now, Network: s.opts.Network}
+	d = &peer.Dialer{ClientID: fmt.Sprintf("tidemark-%d", s.config().NodeID), Clock: time.Now, Network: s.opts.Network,
+		Setups: new(peer.Setups)}
+	context.AfterFunc(s.opts.Scheduler.Context(), d.Setups.Close)
 	if l.UsesTLS() {
 		s.tls.useBetweenNodes(l.Name)
 		stores := &clientStores{opts: &s.opts, listener: l.Name}

@@ -39,6 +39,9 @@ type Dialer struct {
 	SASL sasl.Mechanism
 	// ReceiveBufferBytes is the size of a socket's receive buffer. 0 or less leaves it to the kernel.
 	ReceiveBufferBytes int
+	// Setups lets a Conn take over a setup that another one has started, even if that one has been closed since. If it is
+	// nil, each Conn has its own. Dialers that share it must have the same security settings.
+	Setups *Setups
 }
 
 // Conn sends requests to one address. It connects when needed, also after an error. It is safe for concurrent use, and
@@ -47,6 +50,7 @@ type Conn struct {
 	dialer  *Dialer
 	address string
 	timeout time.Duration
+	setups  *Setups
 
 	life     context.Context
 	end      context.CancelFunc
@@ -57,9 +61,12 @@ type Conn struct {
 	unwatch func() bool // cancels the call that closes socket when life ends
 }
 
-// NewConn returns a Conn to host:port. The timeout limits each request, and each step of connecting.
+// NewConn returns a Conn to host:port. The timeout limits each request, and its wait for each step of connecting.
 func (d *Dialer) NewConn(address string, timeout time.Duration) *Conn {
-	c := &Conn{dialer: d, address: address, timeout: timeout}
+	c := &Conn{dialer: d, address: address, timeout: timeout, setups: d.Setups}
+	if c.setups == nil {
+		c.setups = new(Setups)
+	}
 	c.life, c.end = context.WithCancel(context.Background())
 	c.versions.Store(new([]protocol.Range))
 	return c
@@ -85,6 +92,9 @@ func (c *Conn) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.disconnect()
+	if c.dialer.Setups == nil {
+		c.setups.Close()
+	}
 }
 
 func (c *Conn) send(ctx context.Context, req kmsg.Request,
@@ -99,6 +109,11 @@ func (c *Conn) send(ctx context.Context, req kmsg.Request,
 	if err == nil {
 		c.socket.established = true
 		return resp, nil
+	}
+	if late, ok := errors.AsType[lateResponse](err); ok {
+		c.unwatch()
+		c.socket = nil
+		c.setups.keep(c.destination(), late.setup)
 	}
 	if errors.Is(err, ErrDisconnected) && (c.socket == nil || !c.socket.established) {
 		err = fmt.Errorf("%w; if it is running, compare the listener's security protocol on both nodes", err)
@@ -125,9 +140,14 @@ func (c *Conn) prepare(ctx context.Context) (err error) {
 		return nil
 	}
 	c.disconnect()
-	if c.socket, err = c.dialer.open(ctx, c.address, c.timeout); err != nil {
+	if err := ctx.Err(); err != nil {
+		return dialError{err}
+	}
+	if c.socket, err = c.connect(ctx); err != nil {
 		return err
 	}
+	c.socket.timeout = c.timeout
+	c.socket.unused = true
 	c.unwatch = context.AfterFunc(c.life, c.socket.close)
 	c.versions.Store(&c.socket.versions)
 	return nil

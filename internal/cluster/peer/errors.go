@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"syscall"
+	"time"
 )
 
 // Request errors, for use with errors.Is. A timeout matches context.DeadlineExceeded.
@@ -18,6 +19,10 @@ var (
 	// ErrDisconnected means that the other end closed or reset an open connection.
 	ErrDisconnected = errors.New("the node closed the connection")
 )
+
+func noResponse(timeout time.Duration) error {
+	return fmt.Errorf("no response within %v: %w", timeout, context.DeadlineExceeded)
+}
 
 // dialError marks a failed dial without changing its message.
 type dialError struct{ error }

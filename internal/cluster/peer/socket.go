@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"syscall"
 	"time"
@@ -24,6 +25,8 @@ type socket struct {
 	address string
 	timeout time.Duration
 	timer   *time.Timer // closes the socket after timeout; runs only during limit
+	// progress is called whenever I/O has succeeded. It is nil once the socket has been set up.
+	progress func()
 
 	tcp     net.Conn
 	stream  io.Writer     // tcp, or TLS on top of it
@@ -38,19 +41,17 @@ type socket struct {
 	// established is set once a caller's request has succeeded. ApiVersions does not count, because a SASL listener
 	// serves it before authentication.
 	established bool
+	unused      bool      // the socket has been set up for the current request; see firstRoundTrip
 	renewal     time.Time // when to reauthenticate; zero if the session never expires
 }
 
-// open connects, requests the node's API versions, and authenticates.
-func (d *Dialer) open(ctx context.Context, address string, timeout time.Duration) (*socket, error) {
-	tcp, err := network.Dialer(d.Network, timeout)(ctx, "tcp", address)
-	if err != nil {
-		return nil, dialError{err}
-	}
+// open performs the TLS handshake, requests the node's API versions, and authenticates. Only ctx limits it, and the
+// caller must set the timeout of the result.
+func (d *Dialer) open(ctx context.Context, tcp net.Conn, address string, progress func()) (*socket, error) {
 	network.SetBuffers(tcp, 0, d.ReceiveBufferBytes)
-	s := &socket{Dialer: d, address: address, timeout: timeout, tcp: tcp, stream: tcp, reader: bufio.NewReader(tcp),
-		format: kmsg.NewRequestFormatter(kmsg.FormatterClientID(d.ClientID))}
-	s.timer = time.AfterFunc(timeout, s.close)
+	s := &socket{Dialer: d, address: address, timeout: math.MaxInt64, progress: progress, tcp: tcp, stream: tcp,
+		reader: bufio.NewReader(tcp), format: kmsg.NewRequestFormatter(kmsg.FormatterClientID(d.ClientID))}
+	s.timer = time.AfterFunc(s.timeout, s.close)
 	defer s.timer.Stop()
 	for _, step := range []func(context.Context) error{s.encrypt, s.askVersions, s.login} {
 		if err := step(ctx); err != nil {
@@ -58,6 +59,7 @@ func (d *Dialer) open(ctx context.Context, address string, timeout time.Duration
 			return nil, err
 		}
 	}
+	s.progress = nil
 	return s, nil
 }
 
@@ -110,33 +112,38 @@ func (s *socket) limit(ctx context.Context, run func() error) error {
 	err := run()
 	switch inTime := s.timer.Stop(); {
 	case stop() && inTime:
+		if err == nil && s.progress != nil {
+			s.progress()
+		}
 		return markDisconnect(err)
 	case ctx.Err() != nil:
 		return ctx.Err()
 	default:
-		return fmt.Errorf("no response within %v: %w", s.timeout, context.DeadlineExceeded)
+		return noResponse(s.timeout)
 	}
 }
 
 // exchange sends a request without changing its version, and returns the response.
 func (s *socket) exchange(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	return s.exchangeInto(ctx, req, func(size int) []byte { return make([]byte, size) })
+	return s.exchangeInto(ctx, req, newFrame)
 }
+
+func newFrame(size int) []byte { return make([]byte, size) }
 
 func (s *socket) exchangeInto(ctx context.Context, req kmsg.Request, allocate func(int) []byte) (kmsg.Response, error) {
 	dropNewerTags(req)
 	s.correlationID++
+	request := s.format.AppendRequest(s.scratch[:0], req, s.correlationID)
 	var frame []byte
-	err := s.limit(ctx, func() (err error) {
-		if _, err = s.stream.Write(s.format.AppendRequest(s.scratch[:0], req, s.correlationID)); err == nil {
-			frame, err = s.readFrame(allocate)
-		}
-		return err
-	})
+	var err error
+	if s.unused {
+		frame, err = s.firstRoundTrip(ctx, request)
+	} else {
+		frame, err = s.roundTrip(ctx, request, allocate)
+	}
 	if err != nil {
 		return nil, err
 	}
-	s.used = s.Clock()
 	resp := req.ResponseKind()
 	body, err := protocol.ResponseBody(frame, req.Key(), req.GetVersion())
 	if err == nil {
@@ -146,6 +153,20 @@ func (s *socket) exchangeInto(ctx context.Context, req kmsg.Request, allocate fu
 		return nil, fmt.Errorf("decode the response: %w", err)
 	}
 	return resp, nil
+}
+
+// roundTrip writes a request and reads its response.
+func (s *socket) roundTrip(ctx context.Context, request []byte, allocate func(int) []byte) (frame []byte, err error) {
+	err = s.limit(ctx, func() (err error) {
+		if _, err = s.stream.Write(request); err == nil {
+			frame, err = s.readFrame(allocate)
+		}
+		return err
+	})
+	if err == nil {
+		s.used = s.Clock()
+	}
+	return frame, err
 }
 
 // readFrame reads one response. It checks the correlation id before allocating, because the first bytes of another

@@ -25,6 +25,8 @@ type conn struct {
 	peer    *conn
 	dialed  bool // this end has opened the connection
 
+	acceptable time.Time // when Accept may return this end
+
 	writing await.Mutex // keeps the bytes of one Write together
 
 	readable, writable          signal

@@ -60,7 +60,10 @@ func (p *Process) connect(r route, at netip.AddrPort) (net.Conn, error) {
 	}
 	client, server := p.newConn(r, netip.AddrPortFrom(source, p.host.ephemeralPort())), open.owner.newConn(r, at)
 	client.peer, server.peer, client.dialed = server, client, true
+	n := p.host.network
+	server.acceptable = time.Now().Add(n.delays[r.to])
 	open.backlog = append(open.backlog, server)
-	p.host.network.changed.Broadcast()
+	n.opened[r.link]++
+	n.changed.Broadcast()
 	return client, nil
 }

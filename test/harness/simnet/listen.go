@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"syscall"
+	"time"
 )
 
 // port is a listening socket.
@@ -84,12 +85,16 @@ func (l *listener) Accept() (net.Conn, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for !l.closed && !l.owner.dead {
+		var next time.Time
 		if len(l.backlog) > 0 && !l.owner.paused {
+			next = l.backlog[0].acceptable
+		}
+		if reached(next) {
 			c := l.backlog[0]
 			l.backlog = l.backlog[1:]
 			return c, nil
 		}
-		n.changed.Wait()
+		n.changed.waitUntil(next)
 	}
 	return nil, opError("accept", l.at, net.ErrClosed)
 }

@@ -31,6 +31,8 @@ type Network struct {
 	held    map[link]bool
 	blocked map[route]bool
 	observe func(from, to *Host, port int, request []byte)
+	delays  map[*Host]time.Duration // see DelayAccepts
+	opened  map[link]int            // see Opened
 }
 
 // link is one direction between two hosts.
@@ -53,7 +55,8 @@ func Run(t *testing.T, test func(*testing.T, *Network)) {
 // New returns a network with a latency of one millisecond. It must be called in a bubble. At the end of the test it
 // kills all processes and lets time pass, because a bubble fails if it ends with a sleeping goroutine.
 func New(t testing.TB) *Network {
-	n := &Network{conns: map[*conn]bool{}, latency: time.Millisecond, held: map[link]bool{}, blocked: map[route]bool{}}
+	n := &Network{conns: map[*conn]bool{}, latency: time.Millisecond, held: map[link]bool{}, blocked: map[route]bool{},
+		delays: map[*Host]time.Duration{}, opened: map[link]int{}}
 	n.changed.L = &n.mu
 	n.client = n.Host("client").NewProcess()
 	t.Cleanup(func() {
@@ -78,6 +81,17 @@ func (n *Network) SetLatency(d time.Duration) { n.update(func() { n.latency = d 
 // keep request.
 func (n *Network) Observe(f func(from, to *Host, port int, request []byte)) {
 	n.update(func() { n.observe = f })
+}
+
+// DelayAccepts makes a host slow to accept the connections that are opened from now on, as an overloaded server is. The
+// TCP handshake completes as usual.
+func (n *Network) DelayAccepts(h *Host, d time.Duration) { n.update(func() { n.delays[h] = d }) }
+
+// Opened returns the number of connections that one host has opened to another so far.
+func (n *Network) Opened(from, to *Host) int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.opened[link{from, to}]
 }
 
 // Partition holds back all bytes between two hosts.

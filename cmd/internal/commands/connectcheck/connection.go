@@ -89,6 +89,7 @@ func (c *connection) start(ctx context.Context, request kmsg.Request) (_ kmsg.Re
 	defer cancel()
 	response, err := c.peer.Request(ctx, request)
 	if err != nil {
+		c.peer.Close() // ends the setup, which writes to the transport
 		_ = stream.Close()
 	}
 	return response, err

@@ -172,8 +172,7 @@ func (c *Controller) fetchFrom(address string) error {
 	f.epoch, f.highWatermark = max(c.leadership.Get().epoch, c.log.LastEpoch()), -1
 	f.connect(address)
 	defer func() {
-		f.conn.Close()
-		f.conn = nil
+		f.disconnect()
 		c.setLeadership(c.leadership.Get().epoch, metalog.None, false)
 	}()
 	for c.life.Err() == nil && !c.needsRecovery() {

@@ -30,6 +30,9 @@ type fetcher struct {
 	as      identity
 	address string
 	conn    *peer.Conn
+	// visited holds the connections to the other addresses of a search. Without them, each round of every broker would
+	// add handshakes to the load of controllers that are holding an election.
+	visited map[string]*peer.Conn
 	listed  []string // the addresses of the voters, as the active controller last described them
 
 	epoch         int32     // the newest leader epoch that a controller has reported

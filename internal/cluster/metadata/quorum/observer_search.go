@@ -11,6 +11,7 @@ import (
 
 	"tidemark/internal/base/await"
 	"tidemark/internal/cluster/metadata/metalog"
+	"tidemark/internal/cluster/peer"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -45,7 +46,7 @@ type leaderSearch struct {
 func (f *fetcher) run() error {
 	var s leaderSearch
 	f.connect(f.candidates()[0])
-	defer func() { f.conn.Close() }()
+	defer f.disconnect()
 	for f.life.Err() == nil {
 		if f.needsRecovery() {
 			if err := f.recoverLog(false); err != nil {
@@ -60,6 +61,7 @@ func (f *fetcher) run() error {
 		case err == nil:
 			s = leaderSearch{attempts: s.attempts, warned: s.warned}
 			f.lastErr.Set(nil)
+			f.closeVisited()
 		case redirected && hint.newEpoch:
 			f.connect(hint.address)
 		case redirected && hint.address != s.failed && hint.address != f.address:
@@ -97,13 +99,30 @@ func (f *fetcher) tryAnother(s *leaderSearch, cause error) {
 }
 
 func (f *fetcher) connect(address string) {
-	if f.conn != nil && address == f.address {
-		return
-	}
 	if f.conn != nil {
-		f.conn.Close()
+		if f.visited == nil {
+			f.visited = map[string]*peer.Conn{}
+		}
+		f.visited[f.address] = f.conn
 	}
-	f.address, f.conn = address, f.remote.Dialer.NewConn(address, f.remote.RequestTimeout+fetchWait)
+	f.address, f.conn = address, f.visited[address]
+	delete(f.visited, address)
+	if f.conn == nil {
+		f.conn = f.remote.Dialer.NewConn(address, f.remote.RequestTimeout+fetchWait)
+	}
+}
+
+func (f *fetcher) closeVisited() {
+	for _, conn := range f.visited {
+		conn.Close()
+	}
+	f.visited = nil
+}
+
+func (f *fetcher) disconnect() {
+	f.closeVisited()
+	f.conn.Close()
+	f.conn = nil
 }
 
 // VoterAddresses returns the address of each voter that the log or the settings list, by id. It is empty on a broker

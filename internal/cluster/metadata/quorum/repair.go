@@ -83,10 +83,12 @@ func (c *Controller) repairFromPeers() error {
 		if c.triedRepair = c.o.Clock(); contact.Java {
 			continue
 		}
+		conn := c.transport.NewRepairConn(contact)
+		defer conn.Close()
 		sources = append(sources, voter.RepairSource{PeerStatus: reportOf(contact), HasVote: contact.HasVote,
 			Request: func(q metalog.RepairRequest) (p metalog.RepairResponse, err error) {
 				request, err := json.Marshal(q)
-				if err != nil || json.Unmarshal(c.transport.RequestRepair(c.life, contact, request), &p) != nil {
+				if err != nil || json.Unmarshal(conn.Request(c.life, request), &p) != nil {
 					return p, voter.ErrNoResponse
 				}
 				return p, nil

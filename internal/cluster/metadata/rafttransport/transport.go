@@ -2,7 +2,7 @@
 // and polls each node's status, so that the controller knows which node is the leader, which nodes run Apache Kafka and
 // which have exited.
 //
-// All methods are safe for concurrent use, and only [Transport.Probe], [Transport.RequestRepair],
+// All methods are safe for concurrent use, and only [Transport.Probe], [RepairConn.Request],
 // [Transport.LeaderHint] and [Transport.Close] wait for the network.
 package rafttransport
 
@@ -214,12 +214,25 @@ func (t *Transport) Probe(ctx context.Context, address string) (Contact, error) 
 	return c.ask(ctx, nil)
 }
 
-// RequestRepair sends a repair request on a dedicated connection. It returns nil if that fails, if the peer does not
-// support repairs, or if its status is no longer the given one.
-func (t *Transport) RequestRepair(ctx context.Context, to Contact, request []byte) []byte {
-	c := t.newClient(to.Address)
-	defer c.conn.Close()
-	resp, err := c.conn.Request(ctx, &protocol.VoterRequest{ClusterID: t.o.ClusterID, From: none, Repair: request})
+// RepairConn is a dedicated connection for the requests of one repair attempt.
+type RepairConn struct {
+	client *client
+	to     Contact
+}
+
+// NewRepairConn does not connect yet. The caller must close the result.
+func (t *Transport) NewRepairConn(to Contact) RepairConn {
+	return RepairConn{t.newClient(to.Address), to}
+}
+
+// Close closes the connection.
+func (r RepairConn) Close() { r.client.conn.Close() }
+
+// Request sends a repair request. It returns nil if that fails, if the peer does not support repairs, or if its status
+// has changed since [Transport.NewRepairConn].
+func (r RepairConn) Request(ctx context.Context, request []byte) []byte {
+	c, to := r.client, r.to
+	resp, err := c.conn.Request(ctx, &protocol.VoterRequest{ClusterID: c.o.ClusterID, From: none, Repair: request})
 	if err != nil {
 		return nil
 	}
