@@ -51,6 +51,26 @@ func TestSlowConnectionSetup(t *testing.T) {
 	}
 }
 
+// The brokers lose their connections to the only controller, which is slow to accept new ones.
+func TestSlowReconnectionToTheController(t *testing.T) {
+	reconnect := func(delay time.Duration) scenarioFunc {
+		return func(t *testing.T, c *cluster.Cluster) {
+			write, host := healthWriter(t, c, nil), c.Controllers[0].Host
+			opened := countConnections(c)
+			c.Options.Network.DelayAccepts(host, delay)
+			c.Options.Network.ResetIncoming(host)
+			time.Sleep(30 * time.Second)
+			wantFewConnections(t, opened, 10*len(c.Brokers))
+			c.CreateTopic(t, "new", nil, cluster.DefaultAssignment...)
+			write(time.Second)
+			wantFencings(t, c, 0)
+			c.Options.Network.DelayAccepts(host, 0)
+		}
+	}
+	runEach(t, cluster.Options{Brokers: cluster.AllGo},
+		scenarios{"3s": reconnect(3 * time.Second), "5s": reconnect(5 * time.Second)})
+}
+
 func restartWithSlowAccepts(t *testing.T, c *cluster.Cluster, delay time.Duration) {
 	c.AwaitVoters(t)
 	write := healthWriter(t, c, nil)

@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"context"
 	"log/slog"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"tidemark/internal/cluster/health"
 	"tidemark/internal/cluster/metadata/quorum"
 	"tidemark/internal/cluster/noderpc"
+	"tidemark/internal/cluster/peer"
 	"tidemark/internal/cluster/replica"
 )
 
@@ -46,11 +48,12 @@ type Watchdog struct {
 	due     await.Signal // triggers a step
 
 	followers followerWatch
-	silent    atomic.Pointer[[]int32] // the in-sync followers that have stopped fetching
+	silent    atomic.Pointer[[]int32] // see followerWatch.tick
 
 	// Only the goroutine that runs decide uses these.
 	node      health.Node
 	view      health.View
+	toKafka   peer.Pool[int64, *peer.Conn] // by broker epoch
 	last      health.Decision
 	wasFenced bool
 	drain     drain
@@ -65,6 +68,7 @@ func StartWatchdog(o WatchdogOptions) *Watchdog {
 			interval: c.ReplicaHighWatermarkCheckpointInterval},
 		node: health.Node{ID: c.NodeID, FencedWithin: max(c.Member.SessionTimeout, replica.DefaultSessionTimeout) * 4 / 3}}
 	w.silent.Store(new([]int32))
+	w.toKafka.MaxIdle = 1
 	askHealth.Handle(o.Mux, w.report)
 	askPing.Handle(o.Mux, func(context.Context, struct{}) (struct{}, error) { return struct{}{}, nil })
 	var ctx context.Context
@@ -78,6 +82,7 @@ func StartWatchdog(o WatchdogOptions) *Watchdog {
 func (w *Watchdog) Stop() {
 	w.cancel()
 	w.running.Wait()
+	w.toKafka.Close()
 }
 
 // AwaitProbes waits until no probe uses a directory. Call it after Stop.
@@ -85,7 +90,7 @@ func (w *Watchdog) AwaitProbes() { w.probes.stop() }
 
 // watch runs the local checks, and triggers steps from the first suspicion until one step after the last.
 func (w *Watchdog) watch(ctx context.Context) {
-	for before := false; await.Sleep(ctx, health.Tick); {
+	for before := false; awaitTick(ctx); {
 		w.probes.tick()
 		disks := w.probes.summary()
 		suspicious := disks.problem != "" || w.o.Verdict.Status().Problem != ""
@@ -102,6 +107,21 @@ func (w *Watchdog) watch(ctx context.Context) {
 		}
 		before = suspicious
 	}
+}
+
+// probeSystemCalls is the number of system calls in a disk probe.
+const probeSystemCalls = 6
+
+// awaitTick waits for the next tick, and returns false if ctx has ended. On a node that lacks CPU time, a probe waits
+// in the run queue after each system call. A tick waits there as often, so that this time is not held against the disk.
+func awaitTick(ctx context.Context) bool {
+	if !await.Sleep(ctx, health.Tick) {
+		return false
+	}
+	for range probeSystemCalls {
+		runtime.Gosched()
+	}
+	return true
 }
 
 func (w *Watchdog) decide(ctx context.Context) {
@@ -125,7 +145,7 @@ func (w *Watchdog) step(ctx context.Context) {
 	}
 	var in health.Input
 	if m != nil {
-		in.Peers = w.askBrokers(ctx, disks.problem == "")
+		w.askBrokers(ctx, disks.problem, &in)
 		if disks.problem != "" {
 			disks = w.probes.recheck(ctx)
 		}
@@ -142,6 +162,9 @@ func (w *Watchdog) step(ctx context.Context) {
 	w.logChange(w.last.Status, d.Status)
 	if m != nil {
 		w.apply(ctx, m, &d)
+	}
+	if d.AskAll && in.OnlyWitnesses {
+		w.due.Raise()
 	}
 	w.last = d
 }

@@ -10,8 +10,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/health"
 	"tidemark/internal/cluster/noderpc"
+	"tidemark/internal/cluster/peer"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -23,34 +25,45 @@ const (
 const (
 	callBackTimeout = time.Second
 	reportTimeout   = 2 * time.Second
-	// fetchSlack is how much longer than replica.fetch.wait.max.ms a follower may take to send its next fetch.
-	fetchSlack = 1500 * time.Millisecond
 )
 
-// report tells a node that has a problem whether this one could take over.
+// report tells a node that has a problem whether this one could take over. Probes and views are expensive, so a mere
+// suspicion causes neither.
 func (w *Watchdog) report(ctx context.Context, q health.Request) (r health.Report, _ error) {
 	w.o.Verdict.SetPeer(q.From, q.Status, time.Now())
 	m := w.o.Broker
 	if m != nil && q.CallBack {
-		brief, cancel := context.WithTimeout(ctx, callBackTimeout)
-		defer cancel()
-		_, err := askPing.Call(brief, w.o.Mux, q.From, struct{}{})
-		r.CallBackFailed = err != nil
+		r.CallBackFailed, r.CallBackTimedOut = w.callBack(ctx, q.From)
 	}
-	quick := q.CallBack && !r.CallBackFailed || w.probes.probeNow(ctx) // after a false alarm, no probe is needed
+	hasProblem := r.CallBackFailed || !q.CallBack && !q.OnlyIfFenced
+	quick := !hasProblem || w.probes.probeNow(ctx)
 	disks := w.probes.summary()
-	if r.Problem, r.FullDirs = disks.problem, disks.full; !quick {
+	r.Problem, r.FullDirs = disks.problem, disks.full
+	if !quick {
 		r.ProbeDelay = max(disks.pending, health.Tick)
 	}
 	if s := w.o.Verdict.Status(); r.Problem == "" && s.Dir == "" && !s.Recovering {
 		r.Problem = s.Problem
 	}
-	if m != nil {
-		if image := m.observer.Image(); image.Offset() > q.Offset {
-			r.View = new(m.viewOf(image, q.From))
-		}
+	if m == nil {
+		return r, nil
+	}
+	image := m.observer.Image()
+	fenced := image.Broker(q.From) == nil || !image.Broker(q.From).Active()
+	if image.Offset() > q.Offset && (hasProblem || fenced || q.Status.Problem != "" && !q.Status.Recovering) {
+		r.View = new(m.viewOf(image, q.From))
 	}
 	return r, nil
+}
+
+// callBack pings a broker. The kernel accepts TCP connections for a slow process, so only a timeout before that point
+// is a failure.
+func (w *Watchdog) callBack(ctx context.Context, broker int32) (failed, timedOut bool) {
+	ctx, cancel := context.WithTimeout(ctx, callBackTimeout)
+	defer cancel()
+	_, err := askPing.Call(ctx, w.o.Mux, broker, struct{}{})
+	timedOut = errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, peer.ErrUnreachable)
+	return err != nil && !timedOut, timedOut
 }
 
 func (m *Manager) viewOf(image *metadata.Image, broker int32) health.View {
@@ -92,50 +105,93 @@ func (w *Watchdog) refreshView() *metadata.Image {
 	return image
 }
 
-// askBrokers collects the reports of the other active brokers, and updates the view.
-func (w *Watchdog) askBrokers(ctx context.Context, callBack bool) map[int32]health.Peer {
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
-	defer cancel()
+// askBrokers collects the reports of the witnesses, or of all active brokers if the last decision needs them. It sets
+// the fields of in that describe the peers, and updates the view.
+func (w *Watchdog) askBrokers(ctx context.Context, disk health.Problem, in *health.Input) {
 	image := w.refreshView()
-	ids := w.view.Active
-	q := health.Request{From: w.id, Offset: w.view.Offset, Status: w.last.Status, CallBack: callBack}
-	results := make([]health.Peer, len(ids))
-	var asking sync.WaitGroup
-	for i, id := range ids {
-		if b := image.Broker(id); id != w.id && b != nil {
-			asking.Go(func() { results[i] = w.askBroker(ctx, b, q) })
+	q := health.Request{From: w.id, Offset: w.view.Offset, Status: w.last.Status}
+	if disk == "" {
+		q.CallBack = len(*w.silent.Load()) > 0 || w.last.Problem != ""
+		q.OnlyIfFenced = !q.CallBack
+	}
+	if q.OnlyIfFenced && !w.o.Broker.heartbeatsOverdue() {
+		return
+	}
+	in.Witnesses = health.Witnesses(w.id, w.view.Active)
+	requests := map[int32]health.Request{}
+	for _, id := range w.view.Active {
+		switch {
+		case id == w.id:
+		case slices.Contains(in.Witnesses, id):
+			requests[id] = q
+		case w.last.AskAll:
+			withoutView := q
+			withoutView.Offset = math.MaxInt64
+			requests[id] = withoutView
+		default:
+			in.OnlyWitnesses = true
 		}
 	}
-	asking.Wait()
+	results := w.askEach(ctx, image, requests)
 	w.refreshView() // others may have stepped aside meanwhile
 	for _, p := range results {
 		if r := p.Report; r != nil && r.View != nil && r.View.Offset > w.view.Offset {
 			w.view = *r.View
 		}
 	}
-	peers := map[int32]health.Peer{}
-	for i, id := range ids {
-		if id != w.id && w.isActive(id) {
-			results[i].Silent = slices.Contains(*w.silent.Load(), id)
-			peers[id] = results[i]
+	in.Peers = map[int32]health.Peer{}
+	silent := *w.silent.Load()
+	for _, id := range w.view.Active {
+		if id != w.id {
+			p := results[id]
+			p.Silent = slices.Contains(silent, id)
+			in.Peers[id] = p
 		}
 	}
-	return peers
+}
+
+func (w *Watchdog) askEach(ctx context.Context, image *metadata.Image, requests map[int32]health.Request,
+) map[int32]health.Peer {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	var mu locks.Mutex
+	var asking sync.WaitGroup
+	results := map[int32]health.Peer{}
+	for id, q := range requests {
+		if b := image.Broker(id); b != nil {
+			asking.Go(func() {
+				p := w.askBroker(ctx, b, q)
+				mu.Lock()
+				defer mu.Unlock()
+				results[id] = p
+			})
+		}
+	}
+	asking.Wait()
+	return results
 }
 
 func (w *Watchdog) askBroker(ctx context.Context, b *metadata.Broker, q health.Request) health.Peer {
 	switch r, err := askHealth.Call(ctx, w.o.Mux, b.ID, q); {
 	case err == nil:
 		return health.Peer{Responded: true, Report: &r}
-	case !errors.Is(err, noderpc.ErrKafka):
+	case errors.Is(err, noderpc.ErrKafka):
+		return health.Peer{Responded: w.pingKafka(ctx, b) == nil}
+	default:
 		return health.Peer{Responded: errors.Is(err, noderpc.ErrUnknown)}
 	}
-	conn, err := w.o.Peers.Connect(b, reportTimeout)
-	if err == nil {
-		defer conn.Close()
-		_, err = conn.RequestPinned(ctx, kmsg.NewPtrApiVersionsRequest())
+}
+
+func (w *Watchdog) pingKafka(ctx context.Context, b *metadata.Broker) (err error) {
+	conn, found := w.toKafka.Take(b.ID, b.Epoch)
+	if !found {
+		if conn, err = w.o.Peers.Connect(b, reportTimeout); err != nil {
+			return err
+		}
 	}
-	return health.Peer{Responded: err == nil}
+	defer w.toKafka.Put(b.ID, b.Epoch, conn)
+	_, err = conn.RequestPinned(ctx, kmsg.NewPtrApiVersionsRequest())
+	return err
 }
 
 // healthyVoters returns the voters whose disks are in better shape than this node's.
@@ -154,33 +210,4 @@ func (w *Watchdog) healthyVoters(ctx context.Context, problem health.Problem) (h
 		}
 	}
 	return healthy
-}
-
-// followerWatch finds the in-sync followers that have stopped fetching.
-type followerWatch struct {
-	silence map[int32]time.Duration // by follower
-}
-
-func (f *followerWatch) tick(m *Manager) (silent []int32) {
-	c := m.config()
-	if m.rolesChanged.Swap(false) {
-		followers := map[int32]time.Duration{}
-		for r := range m.ownReplicas(m.observer.Image()) {
-			for _, id := range r.ISR {
-				if r.Leader == c.NodeID && id != c.NodeID {
-					followers[id] = f.silence[id]
-				}
-			}
-		}
-		f.silence = followers
-	}
-	for id := range f.silence {
-		if f.silence[id] += health.Tick; m.replicas.HasFetched(id) {
-			f.silence[id] = 0
-		}
-		if f.silence[id] >= c.Member.FetchWait+fetchSlack {
-			silent = append(silent, id)
-		}
-	}
-	return silent
 }

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -36,6 +37,10 @@ type Input struct {
 	Applied int64
 	View    View
 	Peers   map[int32]Peer
+	// Witnesses decide whether the broker is reachable; see [Witnesses]. OnlyWitnesses means that there are further
+	// peers, which were not asked.
+	Witnesses     []int32
+	OnlyWitnesses bool
 }
 
 // Decision says what a broker must do until the next step.
@@ -54,6 +59,8 @@ type Decision struct {
 	Stale bool
 	// Coordinates means that the broker keeps the leadership of a coordinator's partition.
 	Coordinates bool
+	// AskAll means that the next step needs the reports of all brokers, because they may take over replicas.
+	AskAll bool
 }
 
 // Node is the state machine that decides when a broker steps aside and when it returns.
@@ -90,6 +97,7 @@ func (n *Node) Step(in Input) Decision {
 	if n.status.Kept = 0; problem != "" {
 		n.plan(in, &d)
 	}
+	d.AskAll = problem != "" && (n.status.Aside || problem != CutOff && n.anyHealthy(in))
 	d.AvoidLeadership = in.Now.Before(n.leadsAt)
 	d.Status, d.Stale = n.status, n.isStale(in, problem, d.Fence)
 	n.offset = in.View.Offset
@@ -124,38 +132,50 @@ func (n *Node) update(in Input, problem Problem) {
 	}
 }
 
-// checkReachability reports whether most of the other brokers are running but cannot reach this one, and whether there
-// are first signs of that. A broker proves it by failing to call back twice. Otherwise, it has to stay unfenced for
-// longer than a dead broker would, and a second broker must agree, because one broken link does not show which end is
-// at fault.
+// checkReachability reports whether most witnesses are running but cannot reach this broker, and whether there are
+// first signs of that. A witness proves it by failing to connect at its second call-back in a row. A timeout proves
+// nothing, so without that proof the witness has to stay unfenced for longer than a dead broker would. A second witness
+// must then agree, because one broken link does not show which end is at fault.
 func (n *Node) checkReachability(in Input) (unreachable, suspected bool) {
-	already := n.status.Problem == Unreachable && !n.status.Recovering
-	lostSince := map[int32]time.Time{}
-	var reported, confirmed, inferred int
-	for id, p := range in.Peers {
-		since, known := n.lostSince[id]
-		if !known {
-			since = in.Now
-		}
-		switch {
-		case in.Disk != "":
+	before := n.lostSince
+	n.lostSince = n.lostPeers(in)
+	var witnesses, reported, confirmed, inferred int
+	for _, id := range in.Witnesses {
+		p, active := in.Peers[id]
+		if !active {
 			continue
+		}
+		witnesses++
+		switch since, lost := n.lostSince[id]; {
+		case !lost:
 		case p.Report != nil && p.Report.CallBackFailed:
-			if reported++; known {
+			reported++
+			if _, again := before[id]; again {
 				confirmed++
 			}
-		case p.Report == nil && !in.NoController && (p.Silent || !p.Responded && (already || anySilent(in.Peers))):
-			if in.Now.Sub(since) >= n.FencedWithin {
-				inferred++
-			}
-		default:
-			continue
+		case in.Now.Sub(since) >= n.FencedWithin:
+			inferred++
 		}
-		lostSince[id] = since
 	}
-	n.lostSince = lostSince
-	unreachable = 2*(confirmed+inferred) > len(in.Peers) && (confirmed > 0 || inferred > 1)
-	return unreachable, unreachable || 2*reported > len(in.Peers)
+	unreachable = 2*(confirmed+inferred) > witnesses && (confirmed > 0 || inferred > 1)
+	return unreachable, unreachable || 2*reported > witnesses
+}
+
+// lostPeers returns the next value of lostSince.
+func (n *Node) lostPeers(in Input) map[int32]time.Time {
+	if in.Disk != "" {
+		return nil
+	}
+	suspicious := n.status.Problem == Unreachable && !n.status.Recovering || anySilent(in.Peers)
+	lostSince := map[int32]time.Time{}
+	for id, p := range in.Peers {
+		failed := p.Report != nil && p.Report.CallBackFailed
+		timedOut := !p.Responded || p.Report != nil && p.Report.CallBackTimedOut
+		if failed || !in.NoController && (p.Report == nil && p.Silent || timedOut && suspicious) {
+			lostSince[id] = cmp.Or(n.lostSince[id], in.Now)
+		}
+	}
+	return lostSince
 }
 
 func anySilent(peers map[int32]Peer) bool {
@@ -205,7 +225,7 @@ func (n *Node) plan(in Input, d *Decision) {
 // mayLeave reports whether enough healthy in-sync replicas remain without this one. Slow writes are better than none,
 // so that normally takes min.insync.replicas. A leader that cannot commit anything yields to a single one.
 func (n *Node) mayLeave(in Input, p *Partition) bool {
-	if n.status.Problem == CutOff {
+	if n.status.Problem == CutOff || in.OnlyWitnesses {
 		return false
 	}
 	healthy := 0

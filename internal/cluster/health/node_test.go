@@ -18,6 +18,8 @@ var (
 	blocked  = Peer{Responded: true, Report: &Report{CallBackFailed: true}, Silent: true}
 	java     = Peer{Responded: true}
 	noAnswer = Peer{Silent: true}
+
+	slowCallBack = Peer{Responded: true, Report: &Report{CallBackTimedOut: true}, Silent: true}
 )
 
 // partition returns a partition that the first member of its ISR leads.
@@ -32,7 +34,7 @@ func input(disk Problem, second, third Peer, partitions ...Partition) Input {
 		partitions[i].Index = int32(i)
 	}
 	return Input{Now: time.Unix(1e9, 0), Disk: disk, Peers: map[int32]Peer{2: second, 3: third},
-		View: View{Active: []int32{1, 2, 3}, Partitions: partitions}}
+		Witnesses: []int32{2, 3}, View: View{Active: []int32{1, 2, 3}, Partitions: partitions}}
 }
 
 func outcome(d Decision) string {
@@ -90,6 +92,8 @@ func TestReachability(t *testing.T) {
 		want          string
 	}{
 		"both say so":                 {blocked, blocked, time.Second, false, "fence"},
+		"slow":                        {slowCallBack, slowCallBack, fencedWithin - Tick, false, "stay"},
+		"behind a dead proxy":         {slowCallBack, slowCallBack, fencedWithin, false, "fence"},
 		"one broken link":             {blocked, healthy, time.Minute, false, "stay"},
 		"perhaps dead":                {noAnswer, noAnswer, fencedWithin - Tick, false, "stay"},
 		"silent, but never fenced":    {noAnswer, noAnswer, fencedWithin, false, "fence"},
@@ -173,6 +177,7 @@ func TestCutOffNeedsProof(t *testing.T) {
 func TestUnreachableLeaderKeepsAPartitionThatStillCommits(t *testing.T) {
 	n, in := Node{ID: 1}, input("", healthy, blocked, partition(2, 1, 2), partition(2, 1, 3))
 	in.Peers[4] = blocked
+	in.Witnesses = append(in.Witnesses, 4)
 	n.Step(in)
 	if d := n.Step(in); len(d.Resign) != 1 || d.Resign[0].Index != 1 {
 		t.Errorf("%+v", d)

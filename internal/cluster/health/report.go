@@ -16,6 +16,8 @@ type Request struct {
 	Status Status `json:"Status"`
 	// CallBack asks the node to check that it can connect to the sender.
 	CallBack bool `json:"CallBack"`
+	// OnlyIfFenced means that the sender only wants to know whether it has been fenced, so no disk probe is needed.
+	OnlyIfFenced bool `json:"OnlyIfFenced"`
 }
 
 // Report tells a node that has a problem whether the responding node could take over.
@@ -24,9 +26,11 @@ type Report struct {
 	FullDirs []kafka.UUID `json:"FullDirs"`
 	// ProbeDelay is 0 if a probe of every disk has just completed quickly, and otherwise the age of the oldest probe.
 	ProbeDelay time.Duration `json:"ProbeDelay"`
-	// CallBackFailed means that the node could not reach the sender.
+	// CallBackFailed means that the node could not connect to the sender. In release 0.6.0, it includes timeouts.
 	CallBackFailed bool `json:"CallBackFailed"`
-	// View is nil unless the node has newer metadata than the sender.
+	// CallBackTimedOut means that the node got a TCP connection, but no response in time. Either node may just be slow.
+	CallBackTimedOut bool `json:"CallBackTimedOut"`
+	// View is nil unless the node has newer metadata than the sender, and the sender has a problem or is fenced.
 	View *View `json:"View"`
 }
 
@@ -79,11 +83,11 @@ func (p *Partition) mayBeIn(broker int32, dirs []kafka.UUID) bool {
 	return len(dirs) > 0 && (dir.Reserved() || slices.Contains(dirs, dir))
 }
 
-// Peer is what a broker has just learned about another active broker.
+// Peer is what a broker has just learned about another active broker. One that was not asked has not responded.
 type Peer struct {
 	Responded bool
 	// Report is nil if the broker has not responded, or runs Kafka or an older release.
 	Report *Report
-	// Silent means that it is an in-sync follower of this broker, but has stopped fetching.
+	// Silent means that it is an in-sync follower of this broker, but has stopped fetching, like most of them.
 	Silent bool
 }

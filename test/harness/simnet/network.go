@@ -11,6 +11,7 @@ package simnet
 import (
 	"slices"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -86,6 +87,17 @@ func (n *Network) Observe(f func(from, to *Host, port int, request []byte)) {
 // DelayAccepts makes a host slow to accept the connections that are opened from now on, as an overloaded server is. The
 // TCP handshake completes as usual.
 func (n *Network) DelayAccepts(h *Host, d time.Duration) { n.update(func() { n.delays[h] = d }) }
+
+// ResetIncoming resets the connections that other hosts have opened to a host.
+func (n *Network) ResetIncoming(h *Host) {
+	n.update(func() {
+		for c := range n.conns {
+			if c.route.to == h && c.route.from != h {
+				c.end, c.endArrival = syscall.ECONNRESET, time.Now()
+			}
+		}
+	})
+}
 
 // Opened returns the number of connections that one host has opened to another so far.
 func (n *Network) Opened(from, to *Host) int {
