@@ -15,7 +15,7 @@ RUN       := overlay mac tmpfs
 SUITES := quick unit sim compat process smoke race
 VERSION_PARTS := versions-early versions-3 versions-4
 PARTS  := live newest interop clusters faults day overload soak power $(VERSION_PARTS) packages guest builds fuzz \
-  seeds overlaps models histories upstream mutants race portable
+  seeds overlaps models histories upstream mutants race portable scale
 .PHONY: $(addprefix suite-,$(SUITES)) $(addprefix part-,$(PARTS))
 
 # TIDEMARK_SEED selects the cases of random tests, and TIDEMARK_SCALE multiplies their number; see test/harness/trial.
@@ -118,6 +118,11 @@ part-overload:
 
 part-soak:
 	$(GO) test -tags oracle -count=1 -v -timeout 0 ./test/soak -soak-duration $(SOAKTIME) $(TESTFLAGS)
+
+part-scale: export TIDEMARK_SCALE ?= 10
+part-scale:
+	$(GOTEST) -tags oracle -v ./test/scale
+	$(GOTEST) -tags synctests -v -run '^TestManyBrokers$$' ./test/sim
 
 # The test enters a private network namespace, in which it could not download the modules of the binary.
 part-power:

@@ -19,7 +19,8 @@ jobs:
       fail-fast: false
       matrix:
         part: [live, interop, clusters, faults, day, overload, power, versions-early, versions-3, versions-4, packages,
-               builds, fuzz, seeds, overlaps, models, histories, soak, newest, upstream, guest, mutants, race, portable]
+               builds, fuzz, seeds, overlaps, models, histories, soak, newest, upstream, guest, mutants, race, portable,
+               scale]
     uses: ./.github/workflows/make.yml
     with:
       arguments: test-full PART=${{ matrix.part }}
