@@ -56,14 +56,16 @@ func (w *Watchdog) report(ctx context.Context, q health.Request) (r health.Repor
 	return r, nil
 }
 
-// callBack pings a broker. The kernel accepts TCP connections for a slow process, so only a timeout before that point
-// is a failure.
 func (w *Watchdog) callBack(ctx context.Context, broker int32) (failed, timedOut bool) {
 	ctx, cancel := context.WithTimeout(ctx, callBackTimeout)
 	defer cancel()
 	_, err := askPing.Call(ctx, w.o.Mux, broker, struct{}{})
-	timedOut = errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, peer.ErrUnreachable)
-	return err != nil && !timedOut, timedOut
+	return err != nil && !isSlow(err), isSlow(err)
+}
+
+// isSlow reports whether a request timed out on a TCP connection, which the kernel accepts even for a slow process.
+func isSlow(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, peer.ErrUnreachable)
 }
 
 func (m *Manager) viewOf(image *metadata.Image, broker int32) health.View {
@@ -176,9 +178,10 @@ func (w *Watchdog) askBroker(ctx context.Context, b *metadata.Broker, q health.R
 	case err == nil:
 		return health.Peer{Responded: true, Report: &r}
 	case errors.Is(err, noderpc.ErrKafka):
-		return health.Peer{Responded: w.pingKafka(ctx, b) == nil}
+		err = w.pingKafka(ctx, b)
+		return health.Peer{Responded: err == nil, Slow: isSlow(err)}
 	default:
-		return health.Peer{Responded: errors.Is(err, noderpc.ErrUnknown)}
+		return health.Peer{Responded: errors.Is(err, noderpc.ErrUnknown), Slow: isSlow(err)}
 	}
 }
 

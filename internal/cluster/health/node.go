@@ -75,6 +75,7 @@ type Node struct {
 	offset  int64     // of the previous step's view
 
 	lostSince map[int32]time.Time // since when each broker has seemed unable to reach this one
+	failed    map[int32]bool      // the witnesses whose call-back failed in the previous step
 	// resigned holds the partition epochs in which the broker has left an ISR. The view may not show that yet.
 	resigned map[kafka.TopicIDPartition]int32
 }
@@ -133,11 +134,12 @@ func (n *Node) update(in Input, problem Problem) {
 }
 
 // checkReachability reports whether most witnesses are running but cannot reach this broker, and whether there are
-// first signs of that. A witness proves it by failing to connect at its second call-back in a row. A timeout proves
+// first signs of that. A witness proves it by failing to connect in two call-backs in a row. A timeout proves
 // nothing, so without that proof the witness has to stay unfenced for longer than a dead broker would. A second witness
 // must then agree, because one broken link does not show which end is at fault.
 func (n *Node) checkReachability(in Input) (unreachable, suspected bool) {
-	before := n.lostSince
+	failedBefore := n.failed
+	n.failed = map[int32]bool{}
 	n.lostSince = n.lostPeers(in)
 	var witnesses, reported, confirmed, inferred int
 	for _, id := range in.Witnesses {
@@ -150,7 +152,8 @@ func (n *Node) checkReachability(in Input) (unreachable, suspected bool) {
 		case !lost:
 		case p.Report != nil && p.Report.CallBackFailed:
 			reported++
-			if _, again := before[id]; again {
+			n.failed[id] = true
+			if failedBefore[id] {
 				confirmed++
 			}
 		case in.Now.Sub(since) >= n.FencedWithin:
@@ -161,7 +164,8 @@ func (n *Node) checkReachability(in Input) (unreachable, suspected bool) {
 	return unreachable, unreachable || 2*reported > witnesses
 }
 
-// lostPeers returns the next value of lostSince.
+// lostPeers returns the next value of lostSince. A slow peer is not lost, because it cannot be expected to fetch or to
+// call back in time.
 func (n *Node) lostPeers(in Input) map[int32]time.Time {
 	if in.Disk != "" {
 		return nil
@@ -171,7 +175,7 @@ func (n *Node) lostPeers(in Input) map[int32]time.Time {
 	for id, p := range in.Peers {
 		failed := p.Report != nil && p.Report.CallBackFailed
 		timedOut := !p.Responded || p.Report != nil && p.Report.CallBackTimedOut
-		if failed || !in.NoController && (p.Report == nil && p.Silent || timedOut && suspicious) {
+		if failed || !p.Slow && !in.NoController && (p.Report == nil && p.Silent || timedOut && suspicious) {
 			lostSince[id] = cmp.Or(n.lostSince[id], in.Now)
 		}
 	}

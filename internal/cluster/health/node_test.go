@@ -19,6 +19,7 @@ var (
 	java     = Peer{Responded: true}
 	noAnswer = Peer{Silent: true}
 
+	slowPeer     = Peer{Slow: true, Silent: true}
 	slowCallBack = Peer{Responded: true, Report: &Report{CallBackTimedOut: true}, Silent: true}
 )
 
@@ -94,6 +95,7 @@ func TestReachability(t *testing.T) {
 		"both say so":                 {blocked, blocked, time.Second, false, "fence"},
 		"slow":                        {slowCallBack, slowCallBack, fencedWithin - Tick, false, "stay"},
 		"behind a dead proxy":         {slowCallBack, slowCallBack, fencedWithin, false, "fence"},
+		"slow witnesses":              {slowPeer, slowPeer, time.Minute, false, "stay"},
 		"one broken link":             {blocked, healthy, time.Minute, false, "stay"},
 		"perhaps dead":                {noAnswer, noAnswer, fencedWithin - Tick, false, "stay"},
 		"silent, but never fenced":    {noAnswer, noAnswer, fencedWithin, false, "fence"},
@@ -107,6 +109,16 @@ func TestReachability(t *testing.T) {
 		in.Now = in.Now.Add(c.after)
 		if got := outcome(n.Step(in)); got != c.want {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
+		}
+	}
+}
+
+// A witness that lacks CPU time can miss that its TCP connection has been established.
+func TestSingleFailedCallBacksProveNothing(t *testing.T) {
+	n := Node{ID: 1, FencedWithin: time.Minute}
+	for _, p := range []Peer{noAnswer, blocked, slowCallBack, blocked} {
+		if d := n.Step(input("", p, p, partition(2, 1, 2, 3))); d.Problem != "" {
+			t.Fatalf("%+v", d)
 		}
 	}
 }

@@ -86,6 +86,8 @@ func (p *Partition) mayBeIn(broker int32, dirs []kafka.UUID) bool {
 // Peer is what a broker has just learned about another active broker. One that was not asked has not responded.
 type Peer struct {
 	Responded bool
+	// Slow means that it has accepted the TCP connection, but has not responded in time.
+	Slow bool
 	// Report is nil if the broker has not responded, or runs Kafka or an older release.
 	Report *Report
 	// Silent means that it is an in-sync follower of this broker, but has stopped fetching, like most of them.

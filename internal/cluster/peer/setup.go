@@ -73,13 +73,13 @@ func (c *Conn) connect(ctx context.Context) (*socket, error) {
 // stopWaiting leaves the setup that has got further to the next request, and returns the error of this request. earlier
 // may be nil.
 func (c *Conn) stopWaiting(earlier, own *setup, cause error) error {
-	err := fmt.Errorf("set up the connection: %w", cause)
-	if own.steps.Load() == 0 {
-		err = dialError{fmt.Errorf("open a TCP connection: %w", cause)}
-	}
 	further, other := own, earlier
 	if earlier != nil && earlier.steps.Load() >= own.steps.Load() {
 		further, other = earlier, own
+	}
+	err := fmt.Errorf("set up the connection: %w", cause)
+	if further.steps.Load() == 0 {
+		err = dialError{fmt.Errorf("open a TCP connection: %w", cause)}
 	}
 	other.discard()
 	if c.life.Err() != nil {

@@ -202,6 +202,7 @@ func TestOnlyAFailedDialIsUnreachable(t *testing.T) {
 			t.Errorf("a paused node: %v", err)
 		}
 		n.host.PowerOff()
+		time.Sleep(keepTime)
 		if err := n.askOnce(); !errors.Is(err, ErrUnreachable) || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("a node without power: %v", err)
 		}
