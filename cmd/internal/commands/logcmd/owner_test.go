@@ -28,6 +28,7 @@ func eachPath(t *testing.T, dir string, each func(path string, info fs.FileInfo)
 
 // Only root can give files away. For other users the test checks the modes.
 func TestToolsKeepOwnerAndMode(t *testing.T) {
+	defer syscall.Umask(syscall.Umask(0o022)) // the tools honor a umask that excludes the group
 	uid, gid := os.Geteuid(), os.Getegid()
 	if uid == 0 {
 		uid, gid = 4711, 4712
