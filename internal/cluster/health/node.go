@@ -37,8 +37,7 @@ type Input struct {
 	Applied int64
 	View    View
 	Peers   map[int32]Peer
-	// Witnesses decide whether the broker is reachable; see [Witnesses]. OnlyWitnesses means that there are further
-	// peers, which were not asked.
+	// Witnesses are always asked; see [Witnesses]. OnlyWitnesses means that there are further peers, which were not.
 	Witnesses     []int32
 	OnlyWitnesses bool
 }
@@ -59,7 +58,8 @@ type Decision struct {
 	Stale bool
 	// Coordinates means that the broker keeps the leadership of a coordinator's partition.
 	Coordinates bool
-	// AskAll means that the next step needs the reports of all brokers, because they may take over replicas.
+	// AskAll means that the next step needs the reports of all brokers, to choose replacements or to decide whether
+	// the broker is unreachable.
 	AskAll bool
 }
 
@@ -75,30 +75,31 @@ type Node struct {
 	offset  int64     // of the previous step's view
 
 	lostSince map[int32]time.Time // since when each broker has seemed unable to reach this one
-	failed    map[int32]bool      // the witnesses whose call-back failed in the previous step
+	failed    map[int32]bool      // the brokers whose call-back failed in the previous step
 	// resigned holds the partition epochs in which the broker has left an ISR. The view may not show that yet.
 	resigned map[kafka.TopicIDPartition]int32
 }
 
 // Step decides what to do next.
 func (n *Node) Step(in Input) Decision {
-	unreachable, suspected := n.checkReachability(in)
+	reach := n.checkReachability(in)
 	problem := in.Disk
 	switch {
 	case problem.Stalls():
 	case in.NoController && len(in.View.Active) > 0 && !slices.Contains(in.View.Active, n.ID) &&
 		in.View.Offset > in.Applied:
 		problem = CutOff
-	case problem == "" && unreachable:
+	case problem == "" && reach.unreachable:
 		problem = Unreachable
 	}
 	n.update(in, problem)
 
-	d := Decision{KeepFollowers: suspected}
+	d := Decision{KeepFollowers: reach.suspected}
 	if n.status.Kept = 0; problem != "" {
 		n.plan(in, &d)
 	}
-	d.AskAll = problem != "" && (n.status.Aside || problem != CutOff && n.anyHealthy(in))
+	mayHandOver := problem != "" && (n.status.Aside || problem != CutOff && n.anyHealthy(in))
+	d.AskAll = mayHandOver || reach.brokenLink
 	d.AvoidLeadership = in.Now.Before(n.leadsAt)
 	d.Status, d.Stale = n.status, n.isStale(in, problem, d.Fence)
 	n.offset = in.View.Offset
@@ -133,25 +134,37 @@ func (n *Node) update(in Input, problem Problem) {
 	}
 }
 
-// checkReachability reports whether most witnesses are running but cannot reach this broker, and whether there are
-// first signs of that. A witness proves it by failing to connect in two call-backs in a row. A timeout proves
-// nothing, so without that proof the witness has to stay unfenced for longer than a dead broker would. A second witness
-// must then agree, because one broken link does not show which end is at fault.
-func (n *Node) checkReachability(in Input) (unreachable, suspected bool) {
+// reachability is what the reports show about the connections of other brokers to this one.
+type reachability struct {
+	suspected   bool // the call-backs of most brokers that were asked have failed or timed out
+	brokenLink  bool // at least one broker is running but cannot reach this one
+	unreachable bool // that is true for most of all brokers
+}
+
+// checkReachability evaluates the call-backs. A broker proves a broken link by failing to connect twice in a row. A
+// timeout proves nothing, so without that proof the broker has to stay unfenced for longer than a dead one would. A
+// second broker must then agree, because one broken link does not show which end is at fault.
+//
+// The witnesses alone never decide that this broker is unreachable, because most of them may be in its own rack.
+func (n *Node) checkReachability(in Input) reachability {
 	failedBefore := n.failed
 	n.failed = map[int32]bool{}
 	n.lostSince = n.lostPeers(in)
-	var witnesses, reported, confirmed, inferred int
-	for _, id := range in.Witnesses {
-		p, active := in.Peers[id]
-		if !active {
+	var asked, reported, confirmed, inferred int
+	for id, p := range in.Peers {
+		if in.OnlyWitnesses && !slices.Contains(in.Witnesses, id) {
 			continue
 		}
-		witnesses++
-		switch since, lost := n.lostSince[id]; {
-		case !lost:
-		case p.Report != nil && p.Report.CallBackFailed:
+		asked++
+		since, lost := n.lostSince[id]
+		if !lost {
+			continue
+		}
+		if p.Report != nil { // its call-back has failed or timed out
 			reported++
+		}
+		switch {
+		case p.Report != nil && p.Report.CallBackFailed:
 			n.failed[id] = true
 			if failedBefore[id] {
 				confirmed++
@@ -160,8 +173,12 @@ func (n *Node) checkReachability(in Input) (unreachable, suspected bool) {
 			inferred++
 		}
 	}
-	unreachable = 2*(confirmed+inferred) > witnesses && (confirmed > 0 || inferred > 1)
-	return unreachable, unreachable || 2*reported > witnesses
+	unreachable := !in.OnlyWitnesses && 2*(confirmed+inferred) > asked && (confirmed > 0 || inferred > 1)
+	return reachability{
+		suspected:   unreachable || 2*reported > asked,
+		brokenLink:  confirmed+inferred > 0,
+		unreachable: unreachable,
+	}
 }
 
 // lostPeers returns the next value of lostSince. A slow peer is not lost, because it cannot be expected to fetch or to

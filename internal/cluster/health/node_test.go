@@ -103,7 +103,7 @@ func TestReachability(t *testing.T) {
 	} {
 		n, in := Node{ID: 1, FencedWithin: fencedWithin}, input("", c.second, c.third, partition(2, 1, 2, 3))
 		in.NoController = c.noController
-		if d := n.Step(in); d.Aside || d.KeepFollowers != (c.third == blocked) {
+		if d := n.Step(in); d.Aside || d.KeepFollowers != (c.third == blocked || c.third == slowCallBack) {
 			t.Errorf("%s: %+v at the first sign", name, d)
 		}
 		in.Now = in.Now.Add(c.after)
@@ -189,7 +189,6 @@ func TestCutOffNeedsProof(t *testing.T) {
 func TestUnreachableLeaderKeepsAPartitionThatStillCommits(t *testing.T) {
 	n, in := Node{ID: 1}, input("", healthy, blocked, partition(2, 1, 2), partition(2, 1, 3))
 	in.Peers[4] = blocked
-	in.Witnesses = append(in.Witnesses, 4)
 	n.Step(in)
 	if d := n.Step(in); len(d.Resign) != 1 || d.Resign[0].Index != 1 {
 		t.Errorf("%+v", d)

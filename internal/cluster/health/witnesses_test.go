@@ -71,7 +71,11 @@ func TestAllBrokersAreAskedOnlyIfAWitnessCouldTakeOver(t *testing.T) {
 		if !c.askAll {
 			continue
 		}
-		if d := n.Step(inputAmong20(c.disk, c.response, true)); !d.AskAll || outcome(d) != "fence" {
+		in = inputAmong20(c.disk, c.response, true)
+		if c.disk == "" { // the other brokers must fail to call back twice too
+			n.Step(in)
+		}
+		if d := n.Step(in); !d.AskAll || outcome(d) != "fence" {
 			t.Errorf("%s, after asking all: %+v", name, d)
 		}
 	}
@@ -85,5 +89,34 @@ func TestBrokersThatWereNotAskedDoNotCountAgainstTheWitnesses(t *testing.T) {
 			t.Fatalf("%+v", d)
 		}
 		in.Now = in.Now.Add(time.Minute)
+	}
+}
+
+func TestMostWitnessesAreInTheOwnRack(t *testing.T) {
+	inTwoRacks := func(askedAll bool) Input {
+		in := inputAmong20("", blocked, askedAll)
+		for id := range in.Peers {
+			if id != in.Witnesses[0] && slices.Contains(in.Witnesses, id) {
+				in.Peers[id] = healthy
+			}
+		}
+		return in
+	}
+	n := Node{ID: 1, FencedWithin: time.Minute}
+	n.Step(inTwoRacks(false))
+	if d := n.Step(inTwoRacks(false)); !d.AskAll || d.Problem != "" {
+		t.Fatalf("after one witness has failed twice: %+v", d)
+	}
+	n.Step(inTwoRacks(true))
+	if d := n.Step(inTwoRacks(true)); d.Problem != Unreachable {
+		t.Errorf("after most brokers have failed twice: %+v", d)
+	}
+}
+
+// If the followers left the ISR first, none would be silent any more, and nobody could take over.
+func TestFollowersStayWhileCallBacksTimeOut(t *testing.T) {
+	n := Node{ID: 1, FencedWithin: time.Minute}
+	if d := n.Step(input("", slowCallBack, slowCallBack, partition(2, 1, 2, 3))); !d.KeepFollowers || d.Problem != "" {
+		t.Errorf("%+v", d)
 	}
 }
