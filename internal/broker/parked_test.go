@@ -11,10 +11,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/test/harness/brokertest"
+	"tidemark/vfs"
 )
 
-// parkedFetches is how many consumers wait in the test below.
-const parkedFetches = 1000
+// parkedFetches is how many consumers wait in the test below. A broker with a low limit of open files accepts fewer
+// connections, even on a simulated network.
+var parkedFetches = min(1000, vfs.Descriptors()/2)
 
 // waitingFetch is the frame of a fetch at offset 0 of topic a that waits longer than any test runs.
 func waitingFetch() []byte {
@@ -59,7 +61,7 @@ func TestThousandWaitingConsumersCostNothing(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		settled := b.Server().Wakeups()
-		if settled-before < parkedFetches {
+		if settled-before < uint64(parkedFetches) {
 			t.Fatalf("only %d connections have run", settled-before)
 		}
 		looks := b.Replicas().WakeUps()
