@@ -202,7 +202,7 @@ func TestOnlyAFailedDialIsUnreachable(t *testing.T) {
 			t.Errorf("a paused node: %v", err)
 		}
 		n.host.PowerOff()
-		time.Sleep(keepTime)
+		time.Sleep(keepTime + time.Second) // the setup that has reached the paused node expires
 		if err := n.askOnce(); !errors.Is(err, ErrUnreachable) || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("a node without power: %v", err)
 		}

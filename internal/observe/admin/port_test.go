@@ -25,7 +25,8 @@ func options(t *testing.T) Options {
 	t.Cleanup(func() { _ = dirs.Close(-1) })
 	log, ready, nothing := slog.New(slog.DiscardHandler), func() bool { return true }, func() string { return "" }
 	return Options{Address: "127.0.0.1:0", Protection: nothing, Logger: log, Spare: func() bool { return false },
-		Metrics: monitor.New(monitor.Options{Ready: ready, Logger: log}), Mux: noderpc.NewMux(1),
+		Metrics: monitor.New(monitor.Options{Ready: ready, Logger: log, MaxSeries: func() int { return 10_000 }}),
+		Mux:     noderpc.NewMux(1),
 		Health: Health{Ready: ready, NotReadyReason: nothing, Dirs: dirs, MetadataFailure: func() error { return nil },
 			Remarks: func() []string { return nil }, ControllerSilence: func() time.Duration { return 0 }}}
 }
