@@ -86,7 +86,7 @@ func CleanerBytes(c *config.Broker, limit int64) int64 {
 }
 
 const (
-	seriesBytes      = 1 << 10 // what a series takes during a scrape
+	seriesBytes      = 1 << 10 // roughly what a series takes during a scrape
 	minDefaultSeries = 10_000
 )
 

@@ -113,7 +113,7 @@ func (c *Conn) send(ctx context.Context, req kmsg.Request,
 	if late, ok := errors.AsType[lateResponse](err); ok {
 		c.unwatch()
 		c.socket = nil
-		c.setups.keep(c.destination(), late.setup)
+		c.keepSetup(late.setup)
 	}
 	if errors.Is(err, ErrDisconnected) && (c.socket == nil || !c.socket.established) {
 		err = fmt.Errorf("%w; if it is running, compare the listener's security protocol on both nodes", err)

@@ -85,7 +85,7 @@ func (c *Conn) stopWaiting(earlier, own *setup, cause error) error {
 	if c.life.Err() != nil {
 		further.discard()
 	} else {
-		c.setups.keep(c.destination(), further)
+		c.keepSetup(further)
 	}
 	return err
 }
@@ -93,7 +93,7 @@ func (c *Conn) stopWaiting(earlier, own *setup, cause error) error {
 func (c *Conn) startSetup(request context.Context) *setup {
 	dialTimeout := c.timeout
 	if deadline, limited := request.Deadline(); limited {
-		dialTimeout = min(dialTimeout, time.Until(deadline))
+		dialTimeout = min(dialTimeout, time.Until(deadline)) //nolint:forbidigo // a context follows the real clock
 	}
 	return runSetup(func(ctx context.Context, completeStep func()) (*socket, error) {
 		tcp, err := c.dialer.dial(ctx, c.address, dialTimeout)

@@ -33,18 +33,19 @@ type keptSetup struct {
 	expiry *time.Timer
 }
 
-// keep becomes the owner of a setup.
-func (all *Setups) keep(to destination, s *setup) {
+// keepSetup passes the ownership of a setup to the connection's Setups.
+func (c *Conn) keepSetup(s *setup) {
+	now := c.dialer.Clock()
 	if s.expires.IsZero() {
-		s.expires = time.Now().Add(keepTime)
+		s.expires = now.Add(keepTime)
 	}
-	if !all.add(to, &keptSetup{setup: s}) {
+	if !c.setups.add(c.destination(), &keptSetup{setup: s}, s.expires.Sub(now)) {
 		s.discard()
 	}
 }
 
 // add reports false after Close.
-func (all *Setups) add(to destination, k *keptSetup) bool {
+func (all *Setups) add(to destination, k *keptSetup, lifetime time.Duration) bool {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if all.closed {
@@ -54,7 +55,7 @@ func (all *Setups) add(to destination, k *keptSetup) bool {
 		all.kept = map[destination][]*keptSetup{}
 	}
 	all.kept[to] = append(all.kept[to], k)
-	k.expiry = time.AfterFunc(time.Until(k.expires), func() {
+	k.expiry = time.AfterFunc(lifetime, func() {
 		all.mu.Lock()
 		owned := all.remove(to, k)
 		all.mu.Unlock()

@@ -126,7 +126,7 @@ type Options struct {
 	// TimeStepsMinBytes is the minimum size of a batch whose record timestamps a lookup caches in Pages; 0 means 16 KiB.
 	TimeStepsMinBytes int32
 
-	// ProducerIndex, if not nil, lists the producers of the log while it is open.
+	// ProducerIndex, if not nil, lists the producers of the log whose epoch is above 0, while the log is open.
 	ProducerIndex *producerstate.Index
 	// ProducerIDExpirationMs is producer.id.expiration.ms; 0 means Kafka's default of one day.
 	ProducerIDExpirationMs int64

@@ -23,7 +23,7 @@ import (
 type Manager struct {
 	// Writes tracks the appends to all directories.
 	Writes Writes
-	// Producers finds the open logs that a producer has written to.
+	// Producers finds the open logs in which a producer's epoch is above 0.
 	Producers producerstate.Index
 
 	opts Options

@@ -3,7 +3,7 @@
 package main
 
 import (
-	"log"
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
@@ -12,13 +12,13 @@ import (
 
 func main() {
 	if len(os.Args) < 2 {
-		log.Fatal("usage: busyports COMMAND [ARGUMENT…]")
+		fail("usage: busyports COMMAND [ARGUMENT…]")
 	}
 	var connected atomic.Bool
 	for _, address := range []string{":9092", ":9093", ":9464"} {
 		listener, err := net.Listen("tcp", address)
 		if err != nil {
-			log.Fatal(err)
+			fail(err)
 		}
 		go reportConnections(listener, &connected)
 	}
@@ -26,10 +26,10 @@ func main() {
 	cmd.Stdout = os.Stdout
 	cmd.Stderr = os.Stderr
 	if err := cmd.Run(); err != nil {
-		log.Fatal(err)
+		fail(err)
 	}
 	if connected.Load() {
-		log.Fatal("a test has connected to a default port")
+		fail("a test has connected to a default port")
 	}
 }
 
@@ -37,10 +37,15 @@ func reportConnections(listener net.Listener, connected *atomic.Bool) {
 	for {
 		conn, err := listener.Accept()
 		if err != nil {
-			log.Fatal(err)
+			fail(err)
 		}
 		connected.Store(true)
-		log.Printf("unexpected connection to %s", conn.LocalAddr())
+		fmt.Fprintln(os.Stderr, "unexpected connection to", conn.LocalAddr())
 		_ = conn.Close()
 	}
+}
+
+func fail(reason any) {
+	fmt.Fprintln(os.Stderr, "busyports:", reason)
+	os.Exit(1)
 }

@@ -1,6 +1,7 @@
 package readpool
 
 import (
+	"errors"
 	"slices"
 	"sync/atomic"
 
@@ -31,10 +32,10 @@ func Resident(fd uintptr, pos, n int64) bool {
 		noCachestat.Store(err == unix.ENOSYS)
 	}
 	err := probe(fd, pos)
-	if err == unix.EOPNOTSUPP { // as on overlayfs
+	if errors.Is(err, unix.EOPNOTSUPP) { // as on overlayfs
 		return residentByMincore(fd, pos, n)
 	}
-	return err != unix.EAGAIN && probe(fd, pos+n-1) != unix.EAGAIN
+	return !errors.Is(err, unix.EAGAIN) && !errors.Is(probe(fd, pos+n-1), unix.EAGAIN)
 }
 
 func residentByMincore(fd uintptr, pos, n int64) bool {

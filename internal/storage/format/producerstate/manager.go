@@ -87,7 +87,7 @@ func (m *Manager) Apply(u *Update) {
 
 // put adds a producer, or replaces its state.
 func (m *Manager) put(e Entry) {
-	before := int16(NoEpoch)
+	before := NoEpoch
 	if old, ok := m.producers.get(e.ProducerID); ok {
 		before = old.ProducerEpoch
 	}
