@@ -23,8 +23,8 @@ import (
 type Manager struct {
 	// Writes tracks the appends to all directories.
 	Writes Writes
-	// Producers finds the open logs in which a producer's epoch is above 0.
-	Producers producerstate.Index
+	// Producers finds the open logs in which a producer's epoch is above 0. The logs keep it up to date.
+	Producers *producerstate.Index
 
 	opts Options
 

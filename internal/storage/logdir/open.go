@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/vfs"
 )
 
@@ -34,6 +35,7 @@ func Open(o Options) (*Manager, error) {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &Manager{opts: o, logs: map[kafka.TopicPartition]*entry{}, failedCreates: map[kafka.TopicPartition]*directory{},
+		Producers: new(producerstate.Index),
 		misplaced: map[kafka.TopicPartition]kafka.UUID{}, unservedDirs: newUnserved()}
 	s.cleaner = s.newCleaner()
 	s.loading, s.stopLoading = context.WithCancel(context.Background())
