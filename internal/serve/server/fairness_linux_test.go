@@ -126,7 +126,8 @@ type movableClock struct{ ahead atomic.Int64 }
 func (c *movableClock) now() time.Time { return time.Now().Add(time.Duration(c.ahead.Load())) }
 
 func TestLongQueueDelaysOnlyItsOwnWork(t *testing.T) {
-	s := start(t, echo, nil)
+	var clock movableClock
+	s := start(t, echo, func(o *Options) { o.Now = clock.now })
 	small, large := s.dial(t), s.dial(t)
 	heavyQueue := s.queuesOf(t, 0).requests[heavy]
 	release := hold(heavyQueue)
@@ -138,6 +139,7 @@ func TestLongQueueDelaysOnlyItsOwnWork(t *testing.T) {
 	large.receive()
 
 	// A client that reads much is heavy too, although its requests are small.
+	clock.ahead.Store(int64(time.Second)) // ends its turn
 	release = hold(heavyQueue)
 	large.send(request(2))
 	awaitWaiters(t, heavyQueue, 1)
