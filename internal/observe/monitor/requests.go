@@ -20,8 +20,9 @@ var (
 	requestWork = ofRequests.histogram("tidemark_request_work_seconds", latencyBuckets,
 		"Time of a request without its wait for records, replicas or group members.", "api")
 	requestPhases = ofRequests.counter("tidemark_request_phase_seconds_total",
-		"Time of requests by phase: local, remote, response_queue, response_send, throttle. Kafka: LocalTimeMs, "+
-			"RemoteTimeMs, ResponseQueueTimeMs, ResponseSendTimeMs, ThrottleTimeMs.", "api", "phase")
+		"Time of requests by phase: request_queue, local, remote, response_queue, response_send, throttle. Kafka: "+
+			"RequestQueueTimeMs, LocalTimeMs, RemoteTimeMs, ResponseQueueTimeMs, ResponseSendTimeMs, ThrottleTimeMs.",
+		"api", "phase")
 	requestQueueTime = ofRequests.counter("tidemark_request_queue_seconds_total",
 		"Time that requests and TLS handshakes waited for memory or for CPU time. Kafka: RequestQueueTimeMs.")
 	requestBytes = ofRequests.counter("tidemark_request_bytes_total",
@@ -73,8 +74,8 @@ type apiMetrics struct {
 // apiTimes adds up the times of the completed requests of one API. They are in seconds, because thousands of waiting
 // fetches would overflow a Duration within weeks.
 type apiTimes struct {
-	total, work                              latencies
-	local, remote, queued, sending, throttle float64
+	total, work                                         latencies
+	admission, local, remote, queued, sending, throttle float64
 }
 
 func newRequestMetrics(r prometheus.Registerer) *requestMetrics {
@@ -101,6 +102,7 @@ func (m *requestMetrics) ResponseSent(key int16, frameBytes int64, t server.Timi
 	defer a.mu.Unlock()
 	a.times.total.observe(seconds(work + t.Waited))
 	a.times.work.observe(seconds(work))
+	a.times.admission += seconds(t.Admission)
 	a.times.local += seconds(t.Local)
 	a.times.remote += seconds(t.Waited)
 	a.times.queued += seconds(t.Queued)
@@ -137,6 +139,7 @@ func (a *apiMetrics) read(s *samples, api string) {
 	}
 	s.addInt(apiRequestBytes, a.bytes.Load(), api)
 	s.addHistogram(requestWork, t.work.snapshot(), api)
+	s.add(requestPhases, t.admission, api, "request_queue")
 	s.add(requestPhases, t.local, api, "local")
 	s.add(requestPhases, t.remote, api, "remote")
 	s.add(requestPhases, t.queued, api, "response_queue")

@@ -25,7 +25,8 @@ func countRequest(m server.Metrics) {
 func TestTimesOfRequests(t *testing.T) {
 	m := newMetrics()
 	for _, took := range []server.Timing{{Local: 100 * time.Microsecond}, {Local: 101 * time.Microsecond},
-		{Waited: time.Minute, Throttle: -time.Second}, {Queued: time.Second, Sending: 2 * time.Second}} {
+		{Waited: time.Minute, Throttle: -time.Second},
+		{Admission: time.Second / 2, Queued: time.Second, Sending: 2 * time.Second}} {
 		m.Server().RequestReceived(int16(kmsg.Fetch), 4, 10)
 		m.Server().ResponseSent(int16(kmsg.Fetch), 7, took)
 	}
@@ -34,8 +35,9 @@ func TestTimesOfRequests(t *testing.T) {
 	page := scrape(t, m)
 	wantLines(t, page, total+`"0.0001"} 1`, total+`"0.0004"} 2`, total+`"26.2144"} 3`, total+`"+Inf"} 4`,
 		`tidemark_request_work_seconds_bucket{api="Fetch",le="0.0001"} 2`,
-		`tidemark_request_work_seconds_sum{api="Fetch"} 3.000201`, phase+`phase="remote"} 60`, phase+`phase="throttle"} 0`,
-		phase+`phase="response_queue"} 1`, phase+`phase="response_send"} 2`, "tidemark_response_bytes_total 28",
+		`tidemark_request_work_seconds_sum{api="Fetch"} 3.500201`, phase+`phase="remote"} 60`, phase+`phase="throttle"} 0`,
+		phase+`phase="response_queue"} 1`, phase+`phase="response_send"} 2`,
+		phase+`phase="request_queue"} 0.5`, "tidemark_response_bytes_total 28",
 		`tidemark_api_request_bytes_total{api="Fetch"} 40`, `tidemark_requests_total{api="Fetch"} 4`,
 		`tidemark_requests_total{api="Produce"} 0`, `tidemark_request_seconds_count{api="Produce"} 0`)
 	if strings.Contains(page, `{api="Produce",phase=`) {
