@@ -3,6 +3,7 @@ package server
 import (
 	"runtime"
 	"runtime/metrics"
+	"slices"
 	"time"
 
 	"tidemark/internal/base/locks"
@@ -23,6 +24,7 @@ type admissionQueue struct {
 	onWait             func(time.Duration)
 	minSlice, maxSlice time.Duration
 	poller             poller
+	yieldsTo           []*admissionQueue // see yield
 
 	mu          locks.Mutex
 	slice       time.Duration
@@ -75,6 +77,9 @@ func (q *admissionQueue) admit(a applicant, now time.Time) (slice time.Duration,
 		return q.slice, true
 	}
 	ok = q.takeSlot(a, now)
+	if ok {
+		q.yield()
+	}
 	if !q.now().Before(q.sliceEnd) {
 		q.awaitPoll()
 	}
@@ -154,6 +159,29 @@ func (q *admissionQueue) nextWaiter() *admissionWaiter {
 	q.waiting[0] = nil
 	q.waiting = q.waiting[1:]
 	return oldest
+}
+
+const (
+	// A queue has a backlog if its oldest waiter has waited for backlogAge.
+	backlogAge = 100 * time.Millisecond
+	// maxYieldedSlices lets some work start even if the backlog never ends.
+	maxYieldedSlices = 16
+)
+
+// yield lets time slices pass while one of the queues in yieldsTo has a backlog. It releases mu while it waits.
+func (q *admissionQueue) yield() {
+	for range maxYieldedSlices {
+		if !slices.ContainsFunc(q.yieldsTo, (*admissionQueue).hasBacklog) {
+			return
+		}
+		q.awaitPoll()
+	}
+}
+
+func (q *admissionQueue) hasBacklog() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.waiting) > 0 && q.now().Sub(q.waiting[0].since) >= backlogAge
 }
 
 // awaitPoll waits until the next slice has begun. It releases mu while it waits.

@@ -111,6 +111,35 @@ func TestTimeSliceGrowsWhenPollsAreLate(t *testing.T) {
 	}
 }
 
+func TestHandshakesYieldToBacklogOfRequests(t *testing.T) {
+	for name, test := range map[string]struct {
+		requestHasWaited time.Duration
+		handshake        namedClient
+		wantPolls        int
+	}{
+		"a short wait":           {backlogAge / 2, 'A', 1},
+		"a backlog":              {backlogAge, 'A', maxYieldedSlices},
+		"a client that has left": {backlogAge, 'a', 1},
+	} {
+		p := &slowPoller{now: time.Unix(0, 0)}
+		queues := newListenerQueues(&Options{Now: func() time.Time { return p.now }, Metrics: noMetrics{}})
+		queues.requests[heavy].waiting = []*admissionWaiter{{since: p.now.Add(-test.requestHasWaited)}}
+		q := queues.handshakes
+		q.poller = p
+		release := hold(q)
+		admitted := make(chan bool)
+		go func() {
+			_, ok := q.admit(applicant{client: test.handshake}, p.now)
+			admitted <- ok
+		}()
+		awaitWaiters(t, q, 1)
+		release()
+		if ok := <-admitted; ok == test.handshake.hasLeft(0) || p.polls != test.wantPolls {
+			t.Errorf("%s: admitted is %v after %d polls, want %d polls", name, ok, p.polls, test.wantPolls)
+		}
+	}
+}
+
 // namedClient has left if its name is in lower case.
 type namedClient byte
 

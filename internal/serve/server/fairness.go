@@ -2,6 +2,7 @@ package server
 
 import (
 	"runtime"
+	"sync/atomic"
 	"time"
 )
 
@@ -36,10 +37,11 @@ type listenerQueues struct {
 }
 
 // newListenerQueues gives light connections the longest slice, so that they wait only in an overload. New TLS
-// handshakes get the shortest one, so that connected clients are served first.
+// handshakes get the shortest one, and few of them while requests have a backlog. More clients would only make the
+// connected ones time out and connect again.
 func newListenerQueues(o *Options) *listenerQueues {
 	threads := runtime.GOMAXPROCS(0)
-	return &listenerQueues{
+	l := &listenerQueues{
 		requests: [demands]*admissionQueue{
 			light:    newAdmissionQueue(o, threads, maxTimeSlice, maxTimeSlice),
 			bursting: newAdmissionQueue(o, threads, minTimeSlice, maxTimeSlice),
@@ -47,6 +49,8 @@ func newListenerQueues(o *Options) *listenerQueues {
 		},
 		handshakes: newAdmissionQueue(o, 1, minTimeSlice, minTimeSlice),
 	}
+	l.handshakes.yieldsTo = l.requests[:]
+	return l
 }
 
 // close releases the file descriptors.
@@ -55,6 +59,15 @@ func (l *listenerQueues) close() {
 		q.poller.close()
 	}
 	l.handshakes.poller.close()
+}
+
+// admissionState is what a connection needs to wait in its listener's queues. Only its reader uses it, except for
+// lastResponseBytes.
+type admissionState struct {
+	turn              turn
+	queued            queuedRequest // a field, so that admitRequest need not allocate it
+	clientLeft        bool          // a request was dropped, so no later one may get a response
+	lastResponseBytes atomic.Int64
 }
 
 // turn is the period in which a connection handles its pipelined requests without queueing again.
@@ -112,21 +125,22 @@ func (c *conn) admitRequest(frame []byte) bool {
 	if !c.needsAdmission() {
 		return true
 	}
-	if c.clientLeft && expectsResponse(frame) {
+	s := &c.admission
+	if s.clientLeft && expectsResponse(frame) {
 		return false
 	}
 	now := c.srv.opts.Now()
-	idle := c.socket.takeBlocked() || c.turn.start.IsZero()
-	if !idle && now.Before(c.turn.end) {
+	idle := c.socket.takeBlocked() || s.turn.start.IsZero()
+	if !idle && now.Before(s.turn.end) {
 		return true
 	}
-	c.turn.finish(idle, max(int64(len(frame)), c.lastResponseBytes.Swap(0)))
-	queue := c.listener.queues.requests[c.turn.demand]
-	c.queued = queuedRequest{socket: c.socket, frame: frame}
-	slice, ok := queue.admit(applicant{justWoken: idle, client: &c.queued}, now)
-	c.queued = queuedRequest{}
-	c.turn.begin(now, c.srv.opts.Now(), slice)
-	c.clientLeft = c.clientLeft || !ok
+	s.turn.finish(idle, max(int64(len(frame)), s.lastResponseBytes.Swap(0)))
+	queue := c.listener.queues.requests[s.turn.demand]
+	s.queued = queuedRequest{socket: c.socket, frame: frame}
+	slice, ok := queue.admit(applicant{justWoken: idle, client: &s.queued}, now)
+	s.queued = queuedRequest{}
+	s.turn.begin(now, c.srv.opts.Now(), slice)
+	s.clientLeft = s.clientLeft || !ok
 	return ok
 }
 

@@ -133,7 +133,7 @@ func (w *partWriter) frame(x *exchange) error {
 	}
 	binary.BigEndian.PutUint32(head, uint32(size))
 	x.sent = sizeBytes + size
-	w.conn.lastResponseBytes.Store(size)
+	w.conn.admission.lastResponseBytes.Store(size)
 	if err := w.bytes(head); err != nil {
 		return err
 	}
