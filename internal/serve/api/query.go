@@ -6,9 +6,9 @@ import (
 	"tidemark/internal/kafka/protocol"
 )
 
-// A query is a read-only request whose response grows with the broker's state rather than with the request. A
-// connection runs one at a time. If the response does not fit the memory budget, it is dropped and rebuilt once memory
-// is available. So a small response never waits for memory, and a waiting client holds none.
+// A query is a read-only request whose response grows with the broker's state rather than with the request. If the
+// response does not fit the memory budget, it is dropped and rebuilt once memory is available. So a small response
+// never waits for memory, and a waiting client holds none.
 
 // query returns a handler for a query. It builds the response while holding a slot of the [buildLimiter].
 func query[Q kmsg.Request](key, minVersion, maxVersion int16, handle func(*API, *call, Q) kmsg.Response) handler {

@@ -73,7 +73,7 @@ type Options struct {
 	MaxQueuedBytes int64
 	// MemoryLimit rejects large frames and new connections that the process has no room for. It may be nil.
 	MemoryLimit *memlimit.Limit
-	// MaxInFlight limits the unanswered requests of a connection. 0 means 64.
+	// MaxInFlight limits the overlapping Produce or OffsetCommit requests of a connection. 0 means 64.
 	MaxInFlight int
 	// IdleTimeout closes a connection that neither sends nor waits for a response (connections.max.idle.ms), or that does
 	// not read its responses. 0 means 10 minutes, and a negative value means no timeout.
