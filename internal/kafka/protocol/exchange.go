@@ -28,8 +28,8 @@ type Request struct {
 	Body     []byte
 	Conn     *Conn
 	Received time.Time
-	// Serial makes the server send the response before it reads the next request. The handler must set it before it
-	// replies or returns.
+	// Serial keeps the next request from overlapping this one, which only a Produce or an OffsetCommit could. The handler
+	// must set it before it replies or returns.
 	Serial bool
 
 	// Owner may be nil. Handlers use it through the methods of the request.

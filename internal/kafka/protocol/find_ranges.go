@@ -96,10 +96,16 @@ type FindRangesResult struct {
 	Segments, KeyIndexes, Summaries, TimeIndexes, WithoutKeyIndex int32
 	// IndexBytes and ScannedBytes are how much the broker read of indexes and of batches to find the ranges.
 	IndexBytes, ScannedBytes int64
+	// Remote says that some ranges may be in object storage, so the client should fetch them on several connections.
+	// Tidemark 0.6.0 does not set it, and overlaps the fetches of one connection instead.
+	Remote bool
 }
 
 // The tagged fields of the request and of a result.
-const tagScan, tagSkipMarkers, tagScannedBytes = 0, 1, 0
+const (
+	tagScan, tagSkipMarkers    = 0, 1
+	tagScannedBytes, tagRemote = 0, 1
+)
 
 // Key returns [KeyFindRanges].
 func (*FindRangesRequest) Key() int16 { return KeyFindRanges }
@@ -230,10 +236,14 @@ func (p *FindRangesResult) appendTo(dst []byte) []byte {
 		dst = wire.AppendInt64(wire.AppendInt64(dst, r.From), r.To)
 		dst = wire.AppendTags(wire.AppendInt64(dst, r.SizeBytes))
 	}
+	var tags []wire.Tag
 	if p.ScannedBytes != 0 {
-		return wire.AppendTags(dst, wire.Tag{Tag: tagScannedBytes, Data: wire.AppendInt64(nil, p.ScannedBytes)})
+		tags = append(tags, wire.Tag{Tag: tagScannedBytes, Data: wire.AppendInt64(nil, p.ScannedBytes)})
 	}
-	return wire.AppendTags(dst)
+	if p.Remote {
+		tags = append(tags, wire.Tag{Tag: tagRemote, Data: []byte{1}})
+	}
+	return wire.AppendTags(dst, tags...)
 }
 
 // ReadFrom decodes a body. The error is a *MalformedError.
@@ -256,10 +266,15 @@ func readFindRangesResult(r *reader) FindRangesResult {
 		r.tags(nil)
 	}
 	r.tags(func(tag uint32, v *reader) bool {
-		if tag == tagScannedBytes {
+		switch tag {
+		case tagScannedBytes:
 			p.ScannedBytes = v.Int64()
+		case tagRemote:
+			p.Remote = v.Bool()
+		default:
+			return false
 		}
-		return tag == tagScannedBytes
+		return true
 	})
 	return p
 }

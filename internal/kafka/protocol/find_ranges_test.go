@@ -35,6 +35,8 @@ func TestFindRangesEncodingIsStable(t *testing.T) {
 		{&FindRangesRequest{Scan: true}, new(FindRangesRequest), strings.Repeat("00", 20) + "01 01 01 00 01 01"},
 		{&FindRangesResponse{Partitions: []FindRangesResult{{ScannedBytes: 15}}}, new(FindRangesResponse),
 			"00000000 02" + strings.Repeat("00", 54) + "01 01 00 08 000000000000000f 00"},
+		{&FindRangesResponse{Partitions: []FindRangesResult{{Remote: true}}}, new(FindRangesResponse),
+			"00000000 02" + strings.Repeat("00", 54) + "01 01 01 01 01 00"},
 	} {
 		body := tt.sent.AppendTo(nil)
 		if got := fmt.Sprintf("%x", body); got != without(tt.hex) {

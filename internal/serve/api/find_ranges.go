@@ -221,6 +221,7 @@ func (s *rangeSearch) add(p *partitionSearch, found replica.RangeResult) {
 func (a *API) replyRanges(c *call, s *rangeSearch) {
 	response := &protocol.FindRangesResponse{Version: c.version()}
 	for _, p := range s.partitions {
+		p.result.Remote = p.remote
 		if p.err != nil {
 			p.result = protocol.FindRangesResult{ErrorCode: a.reportError(c, p.err), LogStartOffset: -1, HighWatermark: -1,
 				NextOffset: -1}

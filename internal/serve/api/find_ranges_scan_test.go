@@ -47,7 +47,7 @@ func TestFindRangesScansUnindexedSegments(t *testing.T) {
 	w.addSegment("t", "k")
 	w.addBatches(record.None, 20_000, "a a k a k a a aka a")
 	got := w.expectRanges(scanRequest("k", 0, "t"), "0-1 3-6 8-11 next 12")[0]
-	if got.KeyIndexes != 1 || got.WithoutKeyIndex != 1 || got.ScannedBytes/20_000 != 11 ||
+	if got.Remote || got.KeyIndexes != 1 || got.WithoutKeyIndex != 1 || got.ScannedBytes/20_000 != 11 ||
 		got.Ranges[1].SizeBytes/20_000 != 3 {
 		t.Errorf("got %+v", got)
 	}
@@ -136,7 +136,8 @@ func TestScanOfRemoteSegments(t *testing.T) {
 		w.expectRanges(scanRequest("absent", 0, "remote"), "next 10")
 		w.expectRanges(scanRequest("absent", 10, "remote"), "KAFKA_STORAGE_ERROR")
 		w.tier.Set(faketier.Faults{})
-		if got := w.expectRanges(scanRequest("absent", 0, "remote"), "next 30")[0]; got.WithoutKeyIndex != 3 {
+		if got := w.expectRanges(scanRequest("absent", 0, "remote"), "next 30")[0]; got.WithoutKeyIndex != 3 ||
+			!got.Remote {
 			t.Errorf("got %+v", got)
 		}
 	})

@@ -23,6 +23,8 @@ type broker struct {
 	cluster *Cluster
 	id      int32
 
+	balancer balancer
+
 	offsets   combiner[int64, listedOffset]
 	epochEnds combiner[int32, epochEnd]
 	ranges    combiner[scan.Query, protocol.FindRangesResult]
@@ -61,22 +63,43 @@ func (b *broker) requestContext() (context.Context, context.CancelCauseFunc) {
 // errNoResponse wraps a failure to connect, or a timeout.
 var errNoResponse = errors.New("no response")
 
-// send makes one attempt. The client library limits the wait for the response. It first waits for the throttle time of
-// the previous one, which is why the context has no deadline.
-func send[R kmsg.Response](b *broker, request kmsg.Request) (none R, _ error) {
+// send makes one attempt at a request that the broker answers at once.
+func send[R kmsg.Response](b *broker, request kmsg.Request) (R, error) {
+	return sendBalanced[R](b, request, false)
+}
+
+// sendBalanced makes one attempt, on the least busy connection if the broker may have to wait. The client library
+// limits the wait for the response. It first waits for the throttle time of the previous one, which is why the context
+// has no deadline.
+func sendBalanced[R kmsg.Response](b *broker, request kmsg.Request, mayWait bool) (none R, _ error) {
 	ctx, failAll := b.requestContext()
-	response, err := b.cluster.admin.Client().Broker(int(b.id)).Request(ctx, request)
-	if cli.IsUnsupported(err) {
+	connection := b.balancer.acquire(request.Key(), mayWait)
+	defer b.balancer.release(request.Key(), connection)
+	response, err := b.requestOn(ctx, connection, request)
+	switch failure := cli.AuthFailure(err); {
+	case err == nil:
+		return response.(R), nil
+	case cli.IsUnsupported(err):
 		return none, errUnsupported
-	}
-	if failure := cli.AuthFailure(err); failure != nil {
+	case connection != mainConnection: // the retry on the main connection shows whether the failure lasts
+		b.balancer.pauseExtras()
+	case failure != nil:
 		return none, fmt.Errorf("broker %d: %w", b.id, failure)
 	}
-	if err != nil {
-		failAll(err)
-		return none, fmt.Errorf("%w from broker %d: %w", errNoResponse, b.id, context.Cause(ctx))
+	failAll(err)
+	return none, fmt.Errorf("%w from broker %d: %w", errNoResponse, b.id, context.Cause(ctx))
+}
+
+func (b *broker) requestOn(ctx context.Context, connection int, request kmsg.Request) (kmsg.Response, error) {
+	c := b.cluster
+	if connection == mainConnection {
+		return c.Client().Broker(int(b.id)).Request(ctx, request)
 	}
-	return response.(R), nil
+	extra, err := c.extras.get(c.Client(), extraID{address: c.addressOf(b.id), number: connection})
+	if err != nil {
+		return nil, err
+	}
+	return extra.Request(ctx, request)
 }
 
 // A call is the share of one partition in a request and its response.

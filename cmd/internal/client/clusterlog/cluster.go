@@ -56,6 +56,7 @@ type Cluster struct {
 	cancel   context.CancelFunc
 	env      *cli.Env
 	admin    *cli.Admin
+	extras   extraClients
 	running  sync.WaitGroup
 	readers  atomic.Int64 // calls of Partition.Read in progress
 	checking atomic.Bool  // see checkAll
@@ -118,6 +119,7 @@ func (c *Cluster) Cancel() { c.cancel() }
 func (c *Cluster) Close() {
 	c.cancel()
 	c.admin.Close()
+	c.extras.close()
 	c.running.Wait()
 }
 

@@ -3,6 +3,7 @@ package clusterlog
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -32,6 +33,7 @@ type fetchQuery struct {
 	committed bool
 	mayGrow   bool // maxBytes is a guess, and there is memory for more
 	waits     bool // the broker should wait until it has a batch
+	local     bool // the leader has reported that the offset is in its local log
 }
 
 func (q fetchQuery) compatible(other fetchQuery) bool { return q.committed == other.committed }
@@ -125,7 +127,10 @@ func (b *broker) newFetchRequest(topics [][]*call[fetchQuery, fetched]) fetchReq
 func (b *broker) fetch(calls []*call[fetchQuery, fetched]) error {
 	topics, index := byTopic(calls)
 	began := time.Now()
-	response, err := send[*kmsg.FetchResponse](b, b.newFetchRequest(topics))
+	mayWait := slices.ContainsFunc(calls, func(c *call[fetchQuery, fetched]) bool {
+		return c.query.waits || !c.query.local
+	})
+	response, err := sendBalanced[*kmsg.FetchResponse](b, b.newFetchRequest(topics), mayWait)
 	if err != nil {
 		b.resizeResponses(b.responseBytes.Load() / 4)
 		return err

@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -53,6 +54,9 @@ type fakeBroker struct {
 	openTxn                *int64  // the first offset of an open transaction
 	logBytes               int64   // of the local log; 0 if the user may not see it
 	onFindRanges           func(*protocol.FindRangesRequest, *protocol.FindRangesResponse)
+	fetchDelay             time.Duration // blocks only the connection of the fetch
+	maxConnections         int           // 0 for no limit
+	connections, refusals  int
 }
 
 type abortedTxn struct{ producer, first, marker int64 }
@@ -106,6 +110,11 @@ func (b *fakeBroker) endTxn(producer, first int64, commit bool) {
 }
 
 func (b *fakeBroker) respond(request kmsg.Request) kmsg.Response {
+	if _, ok := request.(*kmsg.FetchRequest); ok {
+		var delay time.Duration
+		b.change(func() { delay = b.fetchDelay })
+		time.Sleep(delay)
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch q := request.(type) {
@@ -204,7 +213,8 @@ func (b *fakeBroker) lookUp(timestamp int64) (offset, ms int64) {
 func (b *fakeBroker) findRanges(q *protocol.FindRangesRequest) kmsg.Response {
 	response, left := new(protocol.FindRangesResponse), 100
 	for _, p := range q.Partitions {
-		result := protocol.FindRangesResult{HighWatermark: b.end, NextOffset: p.ToOffset, KeyIndexes: 1}
+		result := protocol.FindRangesResult{HighWatermark: b.end, NextOffset: p.ToOffset, KeyIndexes: 1,
+			Remote: p.FromOffset < b.localStart}
 		if p.FromOffset < b.start {
 			result.ErrorCode = kerr.OffsetOutOfRange.Code
 		}
@@ -272,7 +282,37 @@ func (b *fakeBroker) slice(offset, end int64, limit int, minOneBatch bool) (data
 func (b *fakeBroker) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second) // the client library's default
 	defer cancel()
-	return b.network.Client().DialContext(ctx, network, address)
+	if !b.admit() {
+		return nil, syscall.ECONNRESET
+	}
+	conn, err := b.network.Client().DialContext(ctx, network, address)
+	if err != nil {
+		b.change(func() { b.connections-- })
+		return nil, err
+	}
+	return countedConn{conn, sync.OnceFunc(func() { b.change(func() { b.connections-- }) })}, nil
+}
+
+// admit counts a new connection, unless it would exceed the limit.
+func (b *fakeBroker) admit() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.maxConnections > 0 && b.connections == b.maxConnections {
+		b.refusals++
+		return false
+	}
+	b.connections++
+	return true
+}
+
+type countedConn struct {
+	net.Conn
+	uncount func()
+}
+
+func (c countedConn) Close() error {
+	c.uncount()
+	return c.Conn.Close()
 }
 
 func (b *fakeBroker) open() []*Partition {

@@ -31,7 +31,8 @@ const (
 type metadata struct {
 	topics     map[string]*topic // the map itself never changes
 	clusterID  string
-	addresses  []string // of the brokers at that time
+	addresses  []string         // of the brokers at that time
+	brokers    map[int32]string // the last known address of each broker
 	version    int16
 	refreshed  time.Time
 	refreshing chan struct{} // closed when the refresh ends; nil if there is none
@@ -50,18 +51,22 @@ type topic struct {
 type leader struct{ id, epoch int32 }
 
 func newMetadata(response *kmsg.MetadataResponse) metadata {
-	m := metadata{topics: map[string]*topic{}, clusterID: cli.OrNull(response.ClusterID), version: response.Version}
+	m := metadata{topics: map[string]*topic{}, brokers: map[int32]string{}, clusterID: cli.OrNull(response.ClusterID),
+		version: response.Version}
 	for _, t := range response.Topics {
 		m.topics[cli.OrNull(t.Topic)] = &topic{id: t.TopicID, internal: t.IsInternal, leaders: map[int32]leader{}}
 	}
-	for _, b := range response.Brokers {
-		m.addresses = append(m.addresses, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
-	}
 	m.update(response)
+	for _, b := range response.Brokers {
+		m.addresses = append(m.addresses, m.brokers[b.NodeID])
+	}
 	return m
 }
 
 func (m *metadata) update(response *kmsg.MetadataResponse) {
+	for _, b := range response.Brokers {
+		m.brokers[b.NodeID] = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
+	}
 	for _, described := range response.Topics {
 		t := m.topics[cli.OrNull(described.Topic)]
 		if t == nil {
@@ -111,6 +116,12 @@ func (c *Cluster) routeTo(tp kafka.TopicPartition) (route, error) {
 		c.brokers[l.id] = newBroker(c, l.id)
 	}
 	return route{c.brokers[l.id], l.epoch}, nil
+}
+
+func (c *Cluster) addressOf(broker int32) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.metadata.brokers[broker]
 }
 
 // refreshMetadata tries to update the leaders. Concurrent calls share one request.

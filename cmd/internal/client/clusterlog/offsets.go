@@ -129,7 +129,7 @@ func (b *broker) listOffsets(calls []*call[int64, listedOffset]) error {
 		}
 		request.Topics = append(request.Topics, t)
 	}
-	response, err := send[*kmsg.ListOffsetsResponse](b, request)
+	response, err := sendBalanced[*kmsg.ListOffsetsResponse](b, request, request.TimeoutMillis > 0)
 	if err != nil {
 		return err
 	}

@@ -83,7 +83,7 @@ func (b *broker) findRanges(calls []*call[scan.Query, protocol.FindRangesResult]
 			FromOffset: c.query.From, ToOffset: c.query.To})
 	}
 	// The client library rejects the request itself unless the broker advertises it, which it checks on each connection.
-	response, err := send[*protocol.FindRangesResponse](b, request)
+	response, err := sendBalanced[*protocol.FindRangesResponse](b, request, true)
 	switch {
 	case err != nil:
 		return err

@@ -20,7 +20,7 @@ const (
 	usualBatchBytes = 16 << 10
 	// sharedFetchBytes is divided among concurrent reads.
 	sharedFetchBytes = 32 << 20
-	// maxPipelined limits the ranges of a partition that are fetched in one round trip.
+	// maxPipelined limits the ranges of a partition that are fetched concurrently.
 	maxPipelined = 64
 	// largeScanBytes is the threshold for Options.OnLargeScan.
 	largeScanBytes = 32 << 20
@@ -42,6 +42,7 @@ func (s *stream) search() error {
 			err = s.skipOutOfRange(q.From)
 		case err == nil:
 			s.gaps = max(s.gaps, unknownGaps)
+			s.remoteRanges = found.Remote
 			if err = s.readRanges(found.Ranges); err == nil {
 				s.advance(result{next: found.NextOffset})
 			}
@@ -121,7 +122,7 @@ func (s *stream) fetchRanges(ranges []protocol.OffsetRange) (fetches []*rangeFet
 	var running sync.WaitGroup
 	for i, r := range ranges[:min(len(ranges), maxPipelined)] {
 		f := &rangeFetch{fetchQuery: fetchQuery{offset: max(r.From, s.next), maxBytes: r.SizeBytes,
-			readEnd: s.end, committed: s.query.Committed}}
+			readEnd: s.end, committed: s.query.Committed, local: r.SizeBytes > 0 && !s.remoteRanges}}
 		if r.SizeBytes <= 0 || r.SizeBytes > left {
 			if i > 0 {
 				break

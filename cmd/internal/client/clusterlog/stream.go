@@ -24,6 +24,7 @@ type stream struct {
 	batchEnd       int64    // of the last batch that was accepted, which may be past end
 	gaps           gaps     // of the current pass
 	bytesPerOffset float64  // in the last response
+	remoteRanges   bool     // the leader's last ranges may be in object storage
 	held           []result // not sent yet
 	allowance      int64    // the bytes that the stream may still fetch before it is claimed
 	fetchBytes     int64    // the size of the next fetch afterwards
