@@ -139,9 +139,15 @@ func (q *admissionQueue) passSlot() {
 // bursts, so one would not be enough. The limit keeps the queue moving for the clients with longer timeouts.
 const newestTurnsPerDeparture = 16
 
-// nextWaiter removes the waiter whose turn it is. That is the oldest one, unless clients give up before their turn.
-// The oldest remaining clients are then about to give up too, and would be gone before their responses arrive, so the
-// newest one goes first.
+// noteDeparture records that a client has given up after its turn.
+func (q *admissionQueue) noteDeparture() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.newestTurns = newestTurnsPerDeparture
+}
+
+// nextWaiter removes the waiter whose turn it is. That is the oldest one, unless clients give up. The oldest remaining
+// clients are then about to give up too, and would be gone before their responses arrive, so the newest one goes first.
 func (q *admissionQueue) nextWaiter() *admissionWaiter {
 	oldest := q.waiting[0]
 	mayLeave := oldest.client != nil
@@ -165,7 +171,7 @@ const (
 	// A queue has a backlog if its oldest waiter has waited for backlogAge.
 	backlogAge = 100 * time.Millisecond
 	// maxYieldedSlices lets some work start even if the backlog never ends.
-	maxYieldedSlices = 16
+	maxYieldedSlices = 64
 )
 
 // yield lets time slices pass while one of the queues in yieldsTo has a backlog. It releases mu while it waits.

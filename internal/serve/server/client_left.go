@@ -30,6 +30,14 @@ func (r *queuedRequest) hasLeft(waited time.Duration) bool {
 	return waited >= dropAfter && r.socket.ended() && expectsResponse(r.frame)
 }
 
+// noteLateDeparture tells the queue if the client has left between its turn and its response. When the wait is just
+// below the clients' timeout, they all leave at that point, and the queue would not notice that it works for nobody.
+func (c *conn) noteLateDeparture() {
+	if t := &c.admission.turn; t.waitedLong && c.waiting() {
+		c.listener.queues.requests[t.demand].noteDeparture()
+	}
+}
+
 // expectsResponse is false for a Produce with acks=0, whose client considers the records sent and may disconnect.
 func expectsResponse(frame []byte) bool {
 	header, body, err := protocol.ParseRequestHeaderNames(frame, nil)

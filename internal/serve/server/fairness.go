@@ -74,6 +74,7 @@ type admissionState struct {
 type turn struct {
 	start, end time.Time
 	wait       time.Duration // how long its first request was queued
+	waitedLong bool          // for at least dropAfter
 	lastUsed   time.Time     // when the last request in it was handled
 	demand     demand
 	slowTurns  int // how many turns in a row have taken longer than minTimeSlice
@@ -105,6 +106,7 @@ func (t *turn) begin(queued, now time.Time, slice time.Duration) {
 	t.start = now
 	t.end = now.Add(slice)
 	t.wait = now.Sub(queued)
+	t.waitedLong = t.wait >= dropAfter
 }
 
 // takeWait returns the wait for the turn once, and 0 for its later requests.

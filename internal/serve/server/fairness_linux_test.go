@@ -190,6 +190,30 @@ func TestRequestOfClientThatHasLeft(t *testing.T) {
 	}
 }
 
+func TestClientThatLeavesAfterItsTurn(t *testing.T) {
+	for waited, wantNewestTurns := range map[time.Duration]int{dropAfter: newestTurnsPerDeparture, -testTimeout: 0} {
+		var clock movableClock
+		handled := make(chan struct{})
+		neverReply := func(context.Context, *protocol.Request, func(protocol.Response)) { close(handled) }
+		s := start(t, neverReply, func(o *Options) { o.Now = clock.now })
+		queue := s.queuesOf(t, 0).requests[light]
+		release := hold(queue)
+
+		c := s.dial(t)
+		c.send(request(1))
+		awaitWaiters(t, queue, 1)
+		clock.ahead.Store(int64(waited))
+		release()
+		<-handled
+		_ = c.Close()
+		s.await(t, "the end", func() bool { return len(s.closed) == 1 })
+		if queue.newestTurns != wantNewestTurns {
+			t.Errorf("after a wait of %v, %d turns go to the newest waiters, want %d", waited, queue.newestTurns,
+				wantNewestTurns)
+		}
+	}
+}
+
 // leave closes the only client, and waits until the server's socket has noticed it.
 func (s *harness) leave(t *testing.T, c *client) {
 	_ = c.Close()
