@@ -5,8 +5,10 @@ package sim
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -107,7 +109,7 @@ func powerLossWithoutFsync(seed uint64) scenarioFunc {
 	}
 }
 
-// All replicas lose one sector and a tenth of the others, and crash again before they have compared their logs.
+// All replicas lose one sector and some later ones, and crash again before they have compared their logs.
 func tornTransactions(seed uint64) scenarioFunc {
 	return func(t *testing.T, c *cluster.Cluster) {
 		rng := rand.New(rand.NewPCG(seed, 1))
@@ -127,7 +129,7 @@ func tornTransactions(seed uint64) scenarioFunc {
 			path := n.SegmentFiles("t", 0)[0]
 			content := must.Value(vfs.ReadFile(n.FS, path))
 			for sector := range 55 {
-				if sector == 2 || rng.IntN(10) == 0 {
+				if sector == 20 || sector > 20 && rng.IntN(10) == 0 {
 					clear(content[sector*512:][:512])
 				}
 			}
@@ -142,8 +144,8 @@ func tornTransactions(seed uint64) scenarioFunc {
 				t.Errorf("the aborted key %s is delivered", key)
 			}
 		}
-		if table["29"] == "" {
-			t.Error("the last transaction is lost")
+		if keys := slices.Sorted(maps.Keys(table)); !slices.Equal(keys, []string{"1", "3", "5", "7"}) {
+			t.Errorf("got the keys %v, want those that were committed before the torn sector", keys)
 		}
 		wantAfterLoss(t, c, len(table))
 	}

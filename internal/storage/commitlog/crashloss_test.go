@@ -205,3 +205,31 @@ func TestRecoveryRewritesOnlyCachedBatchesAboveTheRecoveryPoint(t *testing.T) {
 		}
 	}
 }
+
+func TestReplicaKeepsAPrefixAfterACrash(t *testing.T) {
+	for name, c := range map[string]struct {
+		change     func(*commitModel)
+		end        int64
+		wantsHoles bool
+	}{
+		"torn write":               {func(m *commitModel) { m.edit(3, zeroSector) }, 4, false},
+		"shortened segment":        {func(m *commitModel) { m.edit(3, dropLastBatch) }, 5, false},
+		"synced by config":         {func(m *commitModel) { m.edit(3, zeroSector); m.cfg.FlushMessages = 1 }, 9, false},
+		"below the recovery point": {func(m *commitModel) { m.edit(3, zeroSector); m.point = 6 }, 9, false},
+		"hole that 0.6.0 has recorded": {func(m *commitModel) {
+			m.edit(3, dropLastBatch)
+			marker := m.log.path(layout.HoleMarkerName(5))
+			must.Succeed(t, vfs.WriteFileAtomic(m.mem, marker, []byte(layout.DiscardedHole)))
+		}, 9, true},
+	} {
+		m := newThreeSegments(t, math.MaxInt64, "x")
+		m.kill()
+		m.replicated = true
+		m.highWatermark = 9
+		c.change(m)
+		m.launch()
+		if end, holes := m.log.EndOffset(), m.log.Holes(); end != c.end || len(holes) > 0 != c.wantsHoles {
+			t.Errorf("%s: the log ends at %d, with the holes %v", name, end, holes)
+		}
+	}
+}

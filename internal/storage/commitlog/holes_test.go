@@ -122,15 +122,15 @@ func TestHoleBecomesAGapOnlyIfAllSourcesHaveIt(t *testing.T) {
 	}
 }
 
-func TestCrashKeepsCommittedRecordsAfterAGap(t *testing.T) {
-	for highWatermark, end := range map[int64]int64{8: 7, 9: 15} {
+func TestCrashTruncatesAtAGapBelowTheHighWatermark(t *testing.T) {
+	for _, highWatermark := range []int64{8, 9} {
 		r := stoppedReplica(t)
 		holeCases[7](r)
 		must.Succeed(t, errors.Join(r.mem.Remove(testDir+"/"+layout.ManifestFile),
 			r.mem.Remove(testDir+"/"+verification.File)))
 		l := must.Value(Open(Options{FS: r.fs, Dir: testDir, Topic: "t", Config: r.cfg, Replicated: true,
 			HighWatermark: highWatermark}))
-		if l.EndOffset() != end || l.HasHoles() != (end == 15) {
+		if l.EndOffset() != 7 || l.HasHoles() {
 			t.Errorf("high watermark %d: the log ends at %d and lacks %v", highWatermark, l.EndOffset(), l.CorruptRanges())
 		}
 	}
