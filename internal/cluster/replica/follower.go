@@ -14,6 +14,8 @@ type fetchPosition struct {
 	leaderEpoch     int32
 	start, end      int64
 	acknowledgedEnd int64 // see Partition.acknowledgedEnd
+	loadedEnd       int64 // see Partition.loadedEnd
+	uncleanEpoch    int32 // see metadata.Partition
 	durableStart    int64 // sent as the log start offset, because the leader relies on it to acknowledge DeleteRecords
 	lastEpoch       int32 // NoEpoch if the log has none
 	mayLackRecords  bool  // see Partition.mayLackRecords
@@ -34,7 +36,8 @@ func (p *Partition) fetchPosition(leaderEpoch int32) (fetchPosition, bool) {
 	defer p.hwMu.Unlock()
 	at := fetchPosition{leaderEpoch: leaderEpoch, start: p.log.StartOffset(), end: p.log.EndOffset(), lastEpoch: NoEpoch,
 		mayLackRecords: p.mayLackRecords, unchecked: p.unchecked, tiered: p.log.Tiered(),
-		durableStart: p.log.DurableStartOffset(), acknowledgedEnd: p.acknowledgedEnd}
+		durableStart: p.log.DurableStartOffset(), acknowledgedEnd: p.acknowledgedEnd, loadedEnd: p.loadedEnd,
+		uncleanEpoch: p.state.UncleanEpoch}
 	if next, filling := p.backfillOffset(); filling {
 		at.backfilling, at.unchecked, at.end = true, false, next
 		at.start = min(at.start, next) // durableStart stays, because the leader may need it; see confirmStart
@@ -185,12 +188,13 @@ func (p *Partition) rewrite(at fetchPosition, change func() error) (end int64, e
 	err = change()
 	end = p.log.EndOffset()
 	p.acknowledgedEnd = min(p.acknowledgedEnd, end)
+	p.loadedEnd = min(p.loadedEnd, end)
 	p.setHighWatermark(p.log, min(max(p.hw.Load(), minHighWatermark(p.log)), end))
 	return end, err
 }
 
 // mayBeAcknowledged reports whether records from an offset on may have been acknowledged, although they are above the
-// high watermark.
+// high watermark: by this broker with acks=1, or by any leader before an unclean election.
 func (at fetchPosition) mayBeAcknowledged(offset int64) bool {
-	return offset < at.acknowledgedEnd || at.mayFollowRecovery()
+	return offset < at.acknowledgedEnd || at.lastEpoch < at.uncleanEpoch
 }

@@ -54,9 +54,11 @@ type Partition struct {
 	// mayLackRecords means that a follower must not fetch at its log end yet; see backfill.go.
 	mayLackRecords bool
 	filling        *selfheal.Backfill // the missing range that it is fetching, or nil
-	// acknowledgedEnd is the offset below which this broker may have acknowledged uncommitted records with acks=1, in
-	// this run or an earlier one. Access requires hwMu, or mu for writing.
+	// acknowledgedEnd is the offset below which this broker may have acknowledged uncommitted records with acks=1 since
+	// it started. Access requires hwMu, or mu for writing.
 	acknowledgedEnd int64
+	// loadedEnd is the end of the records that the log already had when it was opened.
+	loadedEnd int64
 	// tracker is nil unless this broker leads and has followers. Access to its fields requires hwMu, or mu for writing.
 	tracker *isrTracker
 
@@ -96,6 +98,7 @@ type State struct {
 	Leader         int32 // broker id, or -1 if there is no leader
 	LeaderEpoch    int32
 	PartitionEpoch int32
+	UncleanEpoch   int32 // see metadata.Partition
 	Replicas       []int32
 	ISR            []int32
 	Adding         int // number of Replicas that a reassignment is adding
@@ -147,7 +150,9 @@ func (p *Partition) useLog(log *commitlog.Log, highWatermark int64) {
 	p.offline = nil
 	p.attach(log)
 	p.expiry.Raise(commitlog.ExpiryBounds{Unknown: log.EndOffset()})
-	p.mayLackRecords, p.acknowledgedEnd = log.MayLackRecords(), log.EndOffset()
+	p.mayLackRecords = log.MayLackRecords()
+	p.loadedEnd = log.EndOffset()
+	p.acknowledgedEnd = min(p.acknowledgedEnd, log.EndOffset())
 	p.setHighWatermark(log, min(max(highWatermark, minHighWatermark(log)), log.EndOffset()))
 }
 

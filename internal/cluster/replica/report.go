@@ -38,8 +38,3 @@ func (p *Partition) report(checkpointed int64) *controller.ReplicaLog {
 	}
 	return l
 }
-
-// mayFollowRecovery reports whether an unclean recovery may have taken place since the follower's last record. Records
-// above its high watermark may then have been acknowledged. A follower that was down has not seen the recovery, but
-// that always takes one leader epoch without a leader, whereas a failover leads directly to the next epoch.
-func (at fetchPosition) mayFollowRecovery() bool { return at.leaderEpoch > at.lastEpoch+1 }

@@ -74,7 +74,7 @@ func (f *fetcher) wasAbsent(state *fetchState, log *commitlog.Log) bool {
 	retentionMs := log.Config().DeleteRetentionMs
 	// Restoring a backup can renew the modification times, so the timestamps also count until the first append. They do
 	// not during a reassignment, because an unfinished copy ends with old records too.
-	mayBeRestored := state.at.end <= state.at.acknowledgedEnd && state.partition.State().Adding == 0
+	mayBeRestored := state.at.end <= state.at.loadedEnd && state.partition.State().Adding == 0
 	return known && (now.Sub(written).Milliseconds() >= max(retentionMs, minCopyPause.Milliseconds()) ||
 		mayBeRestored && now.Sub(produced).Milliseconds() >= retentionMs)
 }

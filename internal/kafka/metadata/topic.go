@@ -53,6 +53,10 @@ type Partition struct {
 	LeaderEpoch         int32 // increases whenever a leader is set, even the same one
 	PartitionEpoch      int32 // increases with every change
 	LeaderRecoveryState int8
+	// UncleanEpoch is the last leader epoch that began, or may have begun, with an unclean election. No record stores it,
+	// so loading a snapshot raises it to the epoch before the current one. An unclean recovery takes two epochs, one of
+	// them without a leader, so that still separates it from a single failover.
+	UncleanEpoch int32
 }
 
 // Directory returns the log directory of a replica, and false when broker has no
@@ -70,6 +74,7 @@ func newPartition(r *PartitionRecord) (*Partition, error) {
 		return nil, fmt.Errorf("%d directories for %d replicas", len(r.Directories), len(r.Replicas))
 	}
 	return &Partition{
+		UncleanEpoch:        r.LeaderEpoch - 1,
 		Replicas:            r.Replicas,
 		Directories:         directoriesOr(r.Directories, len(r.Replicas)),
 		ISR:                 r.ISR,
@@ -110,6 +115,9 @@ func (p *Partition) With(r *PartitionChangeRecord) (*Partition, error) {
 	}
 	if r.LeaderRecoveryState != NoRecoveryChange {
 		next.LeaderRecoveryState = r.LeaderRecoveryState
+	}
+	if r.Leader >= 0 && next.LeaderRecoveryState == LeaderRecovering {
+		next.UncleanEpoch = next.LeaderEpoch
 	}
 	dirs := p.Directories
 	if r.Replicas != nil && !slices.ContainsFunc(dirs, func(id kafka.UUID) bool { return id != kafka.ZeroUUID }) {

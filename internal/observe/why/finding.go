@@ -50,6 +50,8 @@ type Finding struct {
 	Others int `json:"otherPartitions,omitempty"`
 	// Nodes lists the affected nodes.
 	Nodes []int32 `json:"nodes,omitempty"`
+	// Files lists the paths of the files that the finding is about.
+	Files []string `json:"files,omitempty"`
 	// Step and Address say where a client's connection fails, for example at "tls".
 	Step    string `json:"step,omitempty"`
 	Address string `json:"address,omitempty"`

@@ -170,7 +170,7 @@ func (n Node) describeLogs(ctx context.Context, q logsRequest) logsResponse {
 
 // hasLocalProblem reports whether a replica has a problem that other replicas may not have.
 func (p *partition) hasLocalProblem() bool {
-	return p.CorruptAt >= 0 || p.CutBytes > 0 || p.awaitedSpace > 0 || len(p.MissingIndexes) > 0 || p.uncleanable != nil
+	return p.CorruptAt >= 0 || p.CutFiles > 0 || p.awaitedSpace > 0 || len(p.MissingIndexes) > 0 || p.uncleanable != nil
 }
 
 func (n Node) candidates() (all []unreadPartition) {

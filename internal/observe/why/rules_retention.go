@@ -1,6 +1,9 @@
 package why
 
 import (
+	"fmt"
+	"path/filepath"
+	"strings"
 	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/inspect"
@@ -135,14 +138,25 @@ func leftoverDirs(cs *clusterState, add func(*Finding)) {
 	}
 }
 
+// cutFiles is shown by default and for each replica, however small the files are, because they can hold personal data.
 func cutFiles(cs *clusterState, p *partition) *Finding {
-	if p.CutBytes == 0 {
+	if p.CutFiles == 0 {
 		return nil
 	}
-	return cs.wastedSpaceFinding(p.CutBytes, "%s keeps %s that were truncated from its log in %s, which retention never "+
-		"deletes.", p, size(p.CutBytes), numFmt.Count(p.CutFiles, "file")).
+	files := numFmt.Count(p.CutFiles, "file")
+	if len(p.CutNames) > 0 {
+		files += " (" + strings.Join(p.CutNames, ", ") + ")"
+	}
+	one := cs.wastedSpaceFinding(p.CutBytes, "%s keeps %s that were truncated from its log in %s, which retention never "+
+		"deletes.", p, size(p.CutBytes), files).
 		advise("Remove %s/cut-* once you are sure that you need none of those records; that deletes them permanently.",
 			shell.Quote(p.dir))
+	for _, name := range p.CutNames {
+		one.Files = append(one.Files, filepath.Join(p.dir, name))
+	}
+	one.prominent = true
+	one.mergeKey = fmt.Sprint(p.broker, " ", p.dir)
+	return one
 }
 
 func futureRecordAdvice(p *partition) adviceStep {

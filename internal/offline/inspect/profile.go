@@ -42,6 +42,7 @@ type Profile struct {
 
 	MissingIndexes     []string // file names
 	CutFiles, CutBytes int64
+	CutNames           []string                 `json:",omitempty"` // nil if an older node sent the profile
 	IndexCache         indexstats.KindResidency // page cache residency of a sample of the indexes
 	Indexes            *indexstats.Stats        // nil if an older node sent the profile
 }
@@ -153,6 +154,7 @@ func (p *profiler) listFiles() {
 	for _, name := range p.listing.Others {
 		if strings.HasPrefix(name, "cut-") {
 			p.CutFiles++
+			p.CutNames = append(p.CutNames, name)
 			p.CutBytes += TreeBytes(p.fs, filepath.Join(p.t.Dir, name))
 		}
 	}
