@@ -58,7 +58,7 @@ func TestRebootBesideADeadNode(t *testing.T) {
 			o.write(10)
 			o.killAll()
 			o.startWithout(3)
-			o.wantLeaderAfter(electionBound)
+			o.wantNoLeader()
 			o.wantRecords(10)
 		},
 		"once": after(outage.killAll),
@@ -89,7 +89,8 @@ func TestCrashOfAllNodesWithANonVoter(t *testing.T) {
 		"it stays down": func(t *testing.T, c *cluster.Cluster) {
 			o := crash(t, c)
 			o.startWithout(4)
-			o.wantLeaderAfter(c.SessionTimeout + electionBound)
+			time.Sleep(c.SessionTimeout)
+			o.wantNoLeader()
 			o.wantRecords(10)
 		},
 		"it returns": func(t *testing.T, c *cluster.Cluster) {

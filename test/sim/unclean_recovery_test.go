@@ -5,11 +5,8 @@ package sim
 import (
 	"context"
 	"fmt"
-	"io"
 	"net/http"
-	"regexp"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -208,20 +205,13 @@ func TestUncleanRecoveryWithALongTimeout(t *testing.T) {
 func followRecoveryAdvice(t *testing.T, c *cluster.Cluster) {
 	o := newOutage(t, c)
 	o.loseTails(2, 1)
-	const adminAddr = "127.0.0.1:9464" // without a token, /why is served only on the node's own host
-	c.Broker(1).Settings["tidemark.admin.listener"] = adminAddr
+	c.Broker(1).Settings["tidemark.admin.listener"] = localAdminAddr
 	o.startWithout(3)
 	o.wantNoLeader()
-	dial := c.Broker(1).Host.NewProcess().DialContext
-	client := http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
-	response, err := client.Get("http://" + adminAddr + "/why")
-	must.Succeed(t, err)
-	defer response.Body.Close()
-	report := string(must.Value(io.ReadAll(response.Body)))
+	report := why(t, c.Broker(1))
 	must.Succeed(t, cluster.ContainsAll(report, "broker 1 ends at offset 20", "broker 2 ends at offset 10",
-		"broker 3 has not reported", "may be about to return"))
-	command := strings.Fields(regexp.MustCompile(`kafka-leader-election --[^"\\]+`).FindString(report))
-	c.MustTidemark(t, command[0], command[1:]...)
+		"broker 3 has not reported", "an eligible leader replica is unavailable"))
+	o.runLastElection(report)
 	o.awaitLeader(1)
 	o.wantRecords(20)
 	if len(c.Broker(3).PartitionFiles(outageTopic, 0, "cut-*")) == 0 {

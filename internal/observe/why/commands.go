@@ -4,17 +4,14 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"tidemark/internal/cluster/metadata/controller"
 	"tidemark/internal/human/printable"
 	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/observe/survey"
 )
 
 // CommandIndent begins each line of [Finding.Advice] that is a command.
 const CommandIndent = "  "
-
-// adminConfig is the name that the manual uses for an administrator's client configuration.
-const adminConfig = "admin.properties"
 
 // previewsPlan ends the advice that introduces a "tidemark cluster" command.
 const previewsPlan = " This prints the plan, and --apply runs it:"
@@ -50,15 +47,11 @@ func (f *Finding) recommend(steps ...adviceStep) *Finding {
 
 // toolCommand returns the start of a command line that connects to the cluster.
 func (cs *clusterState) toolCommand(name string) shell.Command {
-	address, secured := survey.BootstrapServer(cs.reachableBrokers)
+	address, secured := controller.BootstrapServer(cs.reachableBrokers)
 	if cs.client != nil {
 		address, secured = cs.client.Bootstrap, cs.client.Secured
 	}
-	command := shell.Tidemark(name).Flag("--bootstrap-server", address)
-	if secured {
-		return command.Flag("--command-config", adminConfig)
-	}
-	return command
+	return controller.ToolCommand(name, address, secured)
 }
 
 func (cs *clusterState) reachableBrokers(yield func(*metadata.Broker) bool) {
@@ -71,11 +64,11 @@ func (cs *clusterState) reachableBrokers(yield func(*metadata.Broker) bool) {
 
 // explainPlaceholders adds a line of advice for each placeholder that the operator must fill in.
 func (f *Finding) explainPlaceholders() {
-	if strings.Contains(f.Advice, "--bootstrap-server "+survey.UnknownAddress) {
-		f.recommend(say("Replace " + survey.UnknownAddress + " with the address of a broker."))
+	if strings.Contains(f.Advice, "--bootstrap-server "+controller.UnknownAddress) {
+		f.recommend(say("Replace " + controller.UnknownAddress + " with the address of a broker."))
 	}
-	if strings.Contains(f.Advice, "--command-config "+adminConfig) {
-		f.recommend(say(adminConfig + " is a placeholder for the file with an administrator's SASL or TLS settings."))
+	if strings.Contains(f.Advice, "--command-config "+controller.AdminConfig) {
+		f.recommend(say(controller.AdminConfig + " is a placeholder for the file with an administrator's SASL or TLS settings."))
 	}
 }
 

@@ -3,12 +3,14 @@ package active
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/metadata/controller"
+	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
@@ -43,6 +45,7 @@ type recovery struct {
 	retryAt time.Time       // zero if the last round had nothing to do
 	// pendingSince is kept for each partition, so that a replica that keeps restarting cannot prolong the wait.
 	pendingSince map[kafka.TopicPartition]time.Time
+	loggedWait   string // the missing brokers and the command of the last warning, or "" if nothing waits for them
 
 	mu      locks.Mutex          // guards the fields below
 	brokers map[int32]respondent // the active brokers
@@ -66,7 +69,7 @@ func (c *Controller) RecoverPartitions(ctx context.Context) (elected int) {
 	cmd := controller.RecoverPartitions{Brokers: c.collectLogs(ctx, s.image), Waited: r.waited(now)}
 	if len(cmd.Brokers) == 0 {
 		r.pendingSince = nil
-		c.setWaiting(nil)
+		c.setWaiting(s.image, nil)
 		return 0
 	}
 	r.retryAt = now.Add(recoveryInterval)
@@ -96,7 +99,7 @@ func (c *Controller) RecoverPartitions(ctx context.Context) (elected int) {
 			waiting = append(waiting, p)
 		}
 	}
-	c.setWaiting(waiting)
+	c.setWaiting(s.image, waiting)
 	return elected
 }
 
@@ -108,14 +111,43 @@ func (r *recovery) waited(now time.Time) map[kafka.TopicPartition]time.Duration 
 	return waited
 }
 
-func (c *Controller) setWaiting(waiting []controller.Recovery) {
+func (c *Controller) setWaiting(image *metadata.Image, waiting []controller.Recovery) {
+	c.logWaiting(image, waiting)
 	c.recovery.mu.Lock()
 	defer c.recovery.mu.Unlock()
-	if len(waiting) > 0 && len(c.recovery.waiting) == 0 {
-		c.opts.Logger.Warn("partitions without a leader are waiting for more replicas; tidemark why shows their logs",
-			"partition", waiting[0].String(), "reason", waiting[0].Reason)
-	}
 	c.recovery.waiting = waiting
+}
+
+// logWaiting warns of the partitions that no timeout will give a leader, whenever they wait for other brokers.
+func (c *Controller) logWaiting(image *metadata.Image, waiting []controller.Recovery) {
+	blocked := slices.DeleteFunc(slices.Clone(waiting), func(r controller.Recovery) bool { return !r.NeedsOperator() })
+	if len(blocked) == 0 {
+		c.recovery.loggedWait = ""
+		return
+	}
+	var missing []int32
+	for _, r := range blocked {
+		missing = append(missing, r.Missing...)
+	}
+	slices.Sort(missing)
+	missing = slices.Compact(missing)
+	command := electionCommand(image, blocked)
+	if wait := fmt.Sprint(missing, command); wait != c.recovery.loggedWait {
+		c.recovery.loggedWait = wait
+		c.opts.Logger.Warn("partitions without a leader are waiting for brokers that may have acknowledged records; "+
+			"bring those back, or run the command to elect without them, which can lose records",
+			"missing_brokers", missing, "partitions", len(blocked), "partition", blocked[0].String(),
+			"reason", blocked[0].Reason, "command", string(command))
+	}
+}
+
+func electionCommand(image *metadata.Image, blocked []controller.Recovery) shell.Command {
+	address, secured := controller.BootstrapServer(image.Brokers())
+	command := controller.ToolCommand("kafka-leader-election", address, secured).Add("--election-type unclean")
+	if len(blocked) > 1 {
+		return command.Add("--all-topic-partitions")
+	}
+	return command.Flag("--topic", blocked[0].Topic).Flag("--partition", blocked[0].Partition)
 }
 
 // Recoveries returns the partitions whose unclean recovery is waiting. The result must not be modified.

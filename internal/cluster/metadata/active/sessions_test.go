@@ -1,7 +1,6 @@
 package active
 
 import (
-	"slices"
 	"testing"
 	"time"
 
@@ -139,14 +138,12 @@ func TestRestartOfAllNodes(t *testing.T) {
 	n.replace(2, 2)
 	n.refuse(3)
 	n.pass(1)
-	n.expectFenced("while broker 4 is silent", 3)
-	n.pass(2, 4)
-	n.expectFenced("after its heartbeat", 1, 2, 3)
+	n.expectFenced("while broker 4 is silent", 1, 2, 3)
 	must.Succeed(t, n.enrol(1, 2))
 	must.Succeed(t, n.enrol(2, 2))
 	n.pass(1, 1, 2)
-	if p := n.Image().Topic("a").Partition(0); !slices.Contains([]int32{1, 2}, p.Leader) {
-		t.Errorf("the partition waits for the node that is not back: %+v", p)
+	if p := n.Image().Topic("a").Partition(0); p.Leader != -1 {
+		t.Errorf("the partition does not wait for the node that is not back: %+v", p)
 	}
 }
 
@@ -157,24 +154,33 @@ func TestOnlyVoterRegistersBesideASilentBroker(t *testing.T) {
 	must.Succeed(t, n.enrol(1, 2))
 }
 
-func TestSilentVoterIsFencedBeforeRestartedOnes(t *testing.T) {
+func TestSilentVoterIsFencedAfterRestartedOnes(t *testing.T) {
 	n := newNode(t, vfs.NewMem(), 2, 3)
 	n.serve(1, 2, 3)
 	must.Succeed(t, n.submit(creation("a", 3)))
 	n.restart()
 	n.replace(2, 2)
 	n.change(3, func(p *Peer) { p.Responded = false })
-	n.pass(8)
-	wantError(t, n.enrol(1, 2), controller.ErrDuplicateBrokerRegistration)
-	wantError(t, n.enrol(2, 2), controller.ErrDuplicateBrokerRegistration)
-	if ids := n.DuplicateIDs(); len(ids) > 0 {
-		t.Errorf("reported as duplicates: %v", ids)
-	}
-	n.pass(1)
 	must.Succeed(t, n.enrol(1, 2), n.enrol(2, 2))
-	n.pass(1, 1, 2)
-	if p := n.Image().Topic("a").Partition(0); p.Leader != 2 {
-		t.Errorf("the partition waits for the node that is not back: %+v", p)
+	n.pass(10, 1, 2)
+	n.expectFenced("after the session timeout", 3)
+	if p := n.Image().Topic("a").Partition(0); p.Leader != -1 {
+		t.Errorf("the partition does not wait for the node that is not back: %+v", p)
+	}
+}
+
+func TestSilentBrokerIsFencedAfterOneThatRegistersAgain(t *testing.T) {
+	n := newNode(t, vfs.NewMem())
+	n.serve(2, 3)
+	must.Succeed(t, n.submit(creation("a", 2)))
+	n.restart()
+	n.pass(1)
+	wantError(t, n.enrol(3, 2), controller.ErrDuplicateBrokerRegistration)
+	n.pass(10)
+	must.Succeed(t, n.enrol(3, 2))
+	n.pass(1, 3)
+	if p := n.Image().Topic("a").Partition(0); p.Leader != -1 {
+		t.Errorf("the partition does not wait for the broker that is not back: %+v", p)
 	}
 }
 

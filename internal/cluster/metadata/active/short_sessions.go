@@ -37,6 +37,8 @@ func (s *shortSession) silence(now time.Time) time.Duration {
 	return now.Sub(s.responded)
 }
 
+func (s *shortSession) isLate(now time.Time) bool { return s.silence(now) > shortSessionTimeout/2 }
+
 func (s *shortSession) timeout(now time.Time) time.Duration {
 	if now.Sub(s.extendedAt) > extensionLifetime {
 		return shortSessionTimeout
@@ -76,7 +78,7 @@ func (c *Controller) allowsShortSessions(peers []Peer) bool {
 func (c *Controller) noteDisruption(now time.Time) {
 	late := 0
 	for _, s := range c.sessions.byBroker {
-		if s.short.silence(now) > shortSessionTimeout/2 {
+		if s.short.isLate(now) {
 			late++
 		}
 	}

@@ -155,7 +155,7 @@ func TestUnparsableMinISRIsIgnored(t *testing.T) {
 	epoch := k.addBroker(1)
 	k.create(assignedTo("t", 1))
 	k.apply(Decision{Records: []metadata.Record{{Body: configRecord(metadata.ClusterConfigs, minISRKey, text("two"))}}})
-	k.do(FenceBroker{1, epoch})
+	k.do(FenceBroker{BrokerID: 1, BrokerEpoch: epoch})
 	if p := k.image.Topic("t").Partition(0); len(p.ELR) != 1 {
 		t.Errorf("got %+v, want one eligible leader replica", p)
 	}

@@ -144,6 +144,8 @@ type decider struct {
 	upgradeKRaft bool
 	// returned holds the log directories that the command brings back online. The image does not list them yet.
 	returned []kafka.UUID
+	// late is FenceBroker.Late.
+	late []int32
 }
 
 func (d *decider) add(version int16, body metadata.Body) {

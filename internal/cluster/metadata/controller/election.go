@@ -242,11 +242,23 @@ func (d *decider) updateLeadersAndISRs(remove, candidate, stopped int32, affecte
 			}
 			c := partitionChange{topic: t, id: id, partition: p, acceptable: acceptable}
 			c.isr = lists.Without(p.ISR, []int32{remove, stopped})
+			if len(d.late) > 0 && d.elrEnabled() {
+				d.removeLateFollowers(&c)
+			}
 			if stopped != metadata.NoLeader {
 				c.uncleanlyStopped = []int32{stopped}
 			}
 			d.change(c)
 		}
+	}
+}
+
+// removeLateFollowers shrinks the ISR in one step if it is about to fall below min.insync.replicas, so that all its
+// members enter the ELR. Otherwise chance would decide which of several failed brokers the partition does not wait for.
+func (d *decider) removeLateFollowers(c *partitionChange) {
+	followers := lists.Without(d.late, []int32{c.partition.Leader})
+	if rest := lists.Without(c.isr, followers); len(rest) < d.minISR(c.topic) {
+		c.isr = rest
 	}
 }
 

@@ -73,7 +73,7 @@ func (k *cluster) live() (records []metadata.Record) {
 			{metadata.TopicConfigs("a"), []ConfigOp{{minISRKey, OpSet, text("2")}}}}})
 	run(AssignReplicasToDirs{1, first, []DirectoryAssignment{{bad, k.image.Topic("a").ID, 0}}},
 		BrokerHeartbeat{BrokerID: 1, BrokerEpoch: first, OfflineDirs: []kafka.UUID{bad}, CordonedDirs: []kafka.UUID{good}},
-		BrokerHeartbeat{BrokerID: 2, BrokerEpoch: second, WantShutdown: true}, FenceBroker{3, third},
+		BrokerHeartbeat{BrokerID: 2, BrokerEpoch: second, WantShutdown: true}, FenceBroker{BrokerID: 3, BrokerEpoch: third},
 		RegisterBroker{Registration: Registration{BrokerID: 3, ClusterID: k.c.o.ClusterID, LogDirs: []kafka.UUID{{0: 6}},
 			Features: metadata.SupportedFeatures(), PreviousEpoch: -1}},
 		DirectoriesOnline{1, first, []kafka.UUID{good, bad}}, ElectLeaders{Type: 1, All: true}, ReviewLeaders{},

@@ -50,6 +50,8 @@ func needsElection(p *metadata.Partition, kind electionKind) bool {
 type FenceBroker struct {
 	BrokerID    int32
 	BrokerEpoch int64
+	// Late lists the brokers whose heartbeats are overdue. They may have failed together with this one.
+	Late []int32
 }
 
 func (c FenceBroker) decide(d *decider) (any, error) {
@@ -58,6 +60,7 @@ func (c FenceBroker) decide(d *decider) (any, error) {
 	if b == nil || b.Epoch != c.BrokerEpoch || b.Fenced {
 		return false, nil
 	}
+	d.late = c.Late
 	d.fence(b)
 	return true, nil
 }

@@ -42,14 +42,14 @@ func TestReviewLeaders(t *testing.T) {
 			t.Fatalf("%+v, want leader %d", k.image.Topic("a").Partition(0), leader)
 		}
 	}
-	k.do(FenceBroker{1, epochs[1]})
+	k.do(FenceBroker{BrokerID: 1, BrokerEpoch: epochs[1]})
 	epochs[1] = k.addBroker(1)
 	expect(ReviewLeaders{}, 2)
 	k.do(AlterPartition{2, epochs[2], []ISRProposal{{TopicID: id, LeaderEpoch: 1, PartitionEpoch: 1,
 		ISR: []ISRMember{{2, -1}, {1, -1}}}}})
 	expect(ReviewLeaders{}, 1)
 	k.addBroker(2)
-	k.do(FenceBroker{1, epochs[1]})
+	k.do(FenceBroker{BrokerID: 1, BrokerEpoch: epochs[1]})
 	expect(ReviewLeaders{Unclean: true}, -1)
 	k.c.o.UncleanLeaderElection = true
 	expect(ReviewLeaders{Unclean: true}, 2)

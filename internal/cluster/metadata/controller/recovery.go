@@ -39,6 +39,11 @@ type Recovery struct {
 	Pending bool         `json:"-"`      // the election waits only for the timeout
 }
 
+// NeedsOperator reports whether a log could be elected, but only on request, because a missing replica may have more.
+func (r Recovery) NeedsOperator() bool {
+	return !r.Elected && !r.Pending && r.Best != metadata.NoLeader && len(r.Missing) > 0
+}
+
 // DescribeLogs lists the replicas' logs for operators.
 func (r Recovery) DescribeLogs() string {
 	var parts []string

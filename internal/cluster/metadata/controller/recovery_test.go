@@ -112,7 +112,7 @@ func newCrashedCluster(t *testing.T) *cluster {
 	k.setMinISR("2")
 	k.addBroker(1)
 	k.addBroker(2)
-	k.do(FenceBroker{3, k.image.Broker(3).Epoch})
+	k.do(FenceBroker{BrokerID: 3, BrokerEpoch: k.image.Broker(3).Epoch})
 	return k
 }
 
@@ -134,7 +134,7 @@ func (k *cluster) reportLogs() RecoverPartitions {
 }
 
 func TestRecoverPartitions(t *testing.T) {
-	fence := func(k *cluster, id int32) { k.do(FenceBroker{id, k.image.Broker(id).Epoch}) }
+	fence := func(k *cluster, id int32) { k.do(FenceBroker{BrokerID: id, BrokerEpoch: k.image.Broker(id).Epoch}) }
 	for name, c := range map[string]struct {
 		run    func(*cluster)
 		leader int32
@@ -196,7 +196,7 @@ func TestUnregisteringTheOtherReplicaEndsTheWait(t *testing.T) {
 			t.Fatalf("got %+v, want leader %d", p, leader)
 		}
 	}
-	k.do(FenceBroker{2, k.image.Broker(2).Epoch})
+	k.do(FenceBroker{BrokerID: 2, BrokerEpoch: k.image.Broker(2).Epoch})
 	k.addBroker(1)
 	k.c.o.RecoveryTimeoutMs = 5000
 	wantLeader(metadata.NoLeader)
