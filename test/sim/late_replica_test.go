@@ -24,7 +24,8 @@ const localAdminAddr = "127.0.0.1:9464"
 
 // why returns the report of a node that listens at localAdminAddr.
 func why(t *testing.T, n *cluster.Node) string {
-	client := http.Client{Transport: &http.Transport{DialContext: n.Host.NewProcess().DialContext, DisableKeepAlives: true}}
+	dial := n.Host.NewProcess().DialContext
+	client := http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
 	response, err := client.Get("http://" + localAdminAddr + "/why")
 	must.Succeed(t, err)
 	defer response.Body.Close()
@@ -137,13 +138,12 @@ func TestLateReplica(t *testing.T) {
 		"combined":  {Combined: cluster.AllGo},
 		"dedicated": {Controllers: 1, Brokers: cluster.AllGo},
 	} {
+		options.Settings = outageOptions().Settings
+		options.Settings["min.insync.replicas"] = "2"
 		for name, late := range map[string]lateReplica{
 			"paused leader":   {3, (*cluster.Node).Pause},
 			"killed follower": {1, (*cluster.Node).Kill},
 		} {
-			options.Settings = outageOptions().Settings
-			options.Settings["min.insync.replicas"] = "2"
-			options := options
 			t.Run(layout+"/"+name, func(t *testing.T) { runEach(t, options, late.scenarios()) })
 		}
 	}

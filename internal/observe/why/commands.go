@@ -68,7 +68,8 @@ func (f *Finding) explainPlaceholders() {
 		f.recommend(say("Replace " + controller.UnknownAddress + " with the address of a broker."))
 	}
 	if strings.Contains(f.Advice, "--command-config "+controller.AdminConfig) {
-		f.recommend(say(controller.AdminConfig + " is a placeholder for the file with an administrator's SASL or TLS settings."))
+		f.recommend(say(controller.AdminConfig +
+			" is a placeholder for the file with an administrator's SASL or TLS settings."))
 	}
 }
 
