@@ -75,7 +75,8 @@ type extraID struct {
 	number  int
 }
 
-// get returns an extra connection with the settings of the main client. The broker is its seed, so it needs no metadata.
+// get returns an extra connection with the settings of the main client. The broker is its seed, so it needs no
+// metadata.
 func (e *extraClients) get(main *kgo.Client, id extraID) (kmsg.Requestor, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
