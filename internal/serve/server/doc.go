@@ -3,8 +3,8 @@
 //
 // Each connection has two goroutines. The reader reads frames, calls the handler and writes responses that are ready at
 // once. The writer sends later responses in the order of their requests. A waiting request, such as a long poll,
-// needs no goroutine or timer here and causes no wake-up. Only consecutive Produce or OffsetCommit requests overlap; see
-// waitForTurn.
+// needs no goroutine or timer here and causes no wake-up. Only consecutive Produce or OffsetCommit requests overlap;
+// see waitForTurn.
 //
 // Before a request is handled, it passes one of its listener's admission queues, so that an overload delays neither the
 // traffic between nodes nor the clients that ask for little. See admissionQueue and listenerQueues.
