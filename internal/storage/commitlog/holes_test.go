@@ -177,3 +177,14 @@ func TestCorruptHeaderDoesNotHideTheLossOfTheNextSegment(t *testing.T) {
 		}
 	}
 }
+
+func TestCrashKeepsTheRecordsAfterAShortenedSyncedSegment(t *testing.T) {
+	r := stoppedReplica(t)
+	path := segmentPath(4, layout.Log)
+	content := must.Value(vfs.ReadFile(r.mem, path))
+	must.Succeed(t, vfs.WriteFileAtomic(r.mem, path, content[:len(content)/2-1]))
+	l := must.Value(Open(Options{FS: r.fs, Dir: testDir, Topic: "t", Config: r.cfg, Replicated: true, HighWatermark: 15}))
+	if l.EndOffset() != 15 || len(l.CorruptRanges()) == 0 {
+		t.Errorf("the log ends at %d and lacks %v", l.EndOffset(), l.CorruptRanges())
+	}
+}
