@@ -7,9 +7,11 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/storage/commitlog/logview"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/integrity/selfheal"
 	"tidemark/internal/storage/integrity/verification"
+	"tidemark/internal/storage/segment"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
@@ -186,5 +188,17 @@ func TestCrashKeepsTheRecordsAfterAShortenedSyncedSegment(t *testing.T) {
 	l := must.Value(Open(Options{FS: r.fs, Dir: testDir, Topic: "t", Config: r.cfg, Replicated: true, HighWatermark: 15}))
 	if l.EndOffset() != 15 || len(l.CorruptRanges()) == 0 {
 		t.Errorf("the log ends at %d and lacks %v", l.EndOffset(), l.CorruptRanges())
+	}
+}
+
+func TestLossOfASegmentIsFoundAfterACrashDuringItsRepair(t *testing.T) {
+	r := stoppedReplica(t).opened()
+	same := replacement(t, r.log, 4, leaderBatch(t, 4), leaderBatch(t, 5), leaderBatch(t, 6), leaderBatch(t, 7))
+	must.Succeed(t, r.log.unlist(logview.Edit{Old: r.log.view.Load().segments[1:2], New: []*segment.Segment{same}}))
+	r.kill()
+	r.remove(layout.Log, 4)
+	l := must.Value(Open(Options{FS: r.fs, Dir: testDir, Topic: "t", Config: r.cfg, Replicated: true, RecoveryPoint: 15}))
+	if holes := l.Holes(); len(holes) != 1 || holes[0].First != 4 || holes[0].Last != 7 {
+		t.Errorf("the holes are %v, want the offsets 4 to 7", holes)
 	}
 }

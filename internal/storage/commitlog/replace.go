@@ -134,7 +134,7 @@ func (l *Log) unlist(e logview.Edit) error {
 	if err := l.replaceable(e); err != nil || !l.o.Replicated {
 		return err
 	}
-	if err := l.saveManifest(e.Old...); err != nil {
+	if err := l.saveManifest(l.outdatedBy(e)...); err != nil {
 		return l.ReplaceFailed(err)
 	}
 	for _, s := range slices.Concat(e.Old, e.New) { // a leftover verification record would make its segment look lost
@@ -143,6 +143,20 @@ func (l *Log) unlist(e logview.Edit) error {
 		}
 	}
 	return nil
+}
+
+// outdatedBy returns the old segments whose entries in the manifest may be wrong after an edit. A repair usually restores
+// the listed size. That entry stays, so that it still proves a loss after a crash in the middle of the repair.
+func (l *Log) outdatedBy(e logview.Edit) []*segment.Segment {
+	if e.Compaction {
+		return e.Old
+	}
+	return slices.DeleteFunc(slices.Clone(e.Old), func(old *segment.Segment) bool {
+		return slices.ContainsFunc(e.New, func(fresh *segment.Segment) bool {
+			size, err := fresh.Size()
+			return err == nil && fresh.BaseOffset() == old.BaseOffset() && size == l.manifest.Saved().Sizes[old.BaseOffset()]
+		})
+	})
 }
 
 // removeCleaned removes .cleaned files that belong to none of these segments.
