@@ -39,6 +39,7 @@ func newClusterBroker(b *baseNode, o lifecycle.Options) (*clusterBroker, error) 
 	}
 	o.Settings, o.Dirs, o.AcceptLostLogs = b.settings, dirs.Dirs, b.opts.AcceptLostLogs
 	o.Fail, o.Scheduler, o.Network, o.Clock, o.Log = b.fail, b.scheduler, b.opts.Network, b.opts.Clock, b.log
+	o.FencingDelay = b.opts.FencingDelay
 	m := lifecycle.New(o)
 	b.stops.add(leaveCluster, func(ctx context.Context) error {
 		m.ControlledShutdown(ctx)

@@ -101,7 +101,7 @@ func serveQuorum(b *baseNode, clusterID string, c *control.Controller, rpc api.N
 	b.controllerServer = s
 	node.Subscribe(b.metrics.CountElections(func() bool { return node.ActiveController() != nil }))
 	node.Start(handler.LocalClient(), handler.Versions().Ranges())
-	b.stops.add(stopController, withDrainTimeout(node.Resign))
+	b.stops.add(stopController, withTimeout(resignTimeout, node.Resign))
 	b.stops.add(stopController, withDrainTimeout(control.Serve(s, b.listeners.Controller(), b.fail)))
 	for _, l := range b.listeners.Controller() {
 		b.log.Info("the controller accepts brokers", "listener", l.Name, "address", l.Advertised.Address())
@@ -129,8 +129,12 @@ func serveUnformatted(b *baseNode) (stop func(context.Context) error, err error)
 
 // withDrainTimeout limits the shutdown of a server to drainTimeout.
 func withDrainTimeout(stop func(context.Context)) func(context.Context) error {
+	return withTimeout(drainTimeout, stop)
+}
+
+func withTimeout(timeout time.Duration, stop func(context.Context)) func(context.Context) error {
 	return func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		stop(ctx)
 		return nil

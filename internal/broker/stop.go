@@ -7,11 +7,16 @@ import (
 	"io"
 	"slices"
 	"time"
+
+	"tidemark/internal/cluster/metadata/active"
 )
 
 // drainTimeout limits how long shutdown waits for clients to read their responses. It is short because Docker kills a
 // container 10 s after SIGTERM, and the logs still have to be closed.
 const drainTimeout = 2 * time.Second
+
+// resignTimeout limits how long a controller that stops waits for brokers, which may be in their fencing delay.
+const resignTimeout = active.FencingDelay + drainTimeout
 
 // shutdownStage is a step of shutdown. The stages run in this order, which protects the data and is not the reverse of
 // startup. They also run after a failed startup, for the components that were started.

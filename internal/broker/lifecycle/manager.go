@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -14,6 +15,7 @@ import (
 	"tidemark/internal/broker/ownership"
 	"tidemark/internal/broker/scheduler"
 	"tidemark/internal/broker/settings"
+	"tidemark/internal/cluster/metadata/active"
 	"tidemark/internal/cluster/metadata/quorum"
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/config"
@@ -58,6 +60,8 @@ type Options struct {
 	StayFenced bool
 	// AcceptLostLogs lets a log that has lost records lead, if no other broker has a copy.
 	AcceptLostLogs bool
+	// FencingDelay replaces active.FencingDelay, unless it is zero.
+	FencingDelay time.Duration
 	// Fail is called with the reason when the broker cannot stay in the cluster.
 	Fail func(error)
 
@@ -88,6 +92,7 @@ type Manager struct {
 	heartbeatNow   await.Signal  // triggers an immediate heartbeat
 	assign         await.Signal  // triggers a check of the directory assignments
 	heartbeatsDone chan struct{} // closed when the heartbeats have ended
+	fencingDelay   fencingDelay
 
 	assigning await.Mutex // serializes AssignReplicasToDirs requests
 
@@ -137,6 +142,7 @@ func New(o Options) *Manager {
 	m := &Manager{o: o, dirs: o.Dirs.Logs(), started: time.Now(), epoch: checkpoint.UnknownBrokerEpoch,
 		heartbeatNow: await.NewSignal(),
 		assign:       await.NewSignal(), heartbeatsDone: make(chan struct{})}
+	m.fencingDelay.length = cmp.Or(o.FencingDelay, active.FencingDelay)
 	m.lease = replica.NewLease(time.Now, replica.RealTimer, m.heartbeatNow.Raise)
 	m.loopCtx, m.endLoops = context.WithCancel(context.Background())
 	return m
@@ -225,9 +231,8 @@ func (m *Manager) follow(d *metadata.Delta, image *metadata.Image) {
 	if m.needsAssignment(d, image) {
 		m.assign.Raise()
 	}
-	if len(d.Brokers()) > 0 && anyInControlledShutdown(image) {
-		m.heartbeatNow.Raise()
-	}
+	m.fencingDelay.follow(d, m.config().NodeID)
+	m.confirmShutdowns(d, image)
 }
 
 // awaitImage waits until an image that meets a condition has been applied.

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/health"
+	"tidemark/internal/cluster/metadata/active"
 	"tidemark/internal/cluster/metadata/controller"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/protocol"
@@ -102,5 +103,9 @@ func (m *Manager) Rejects(key int16) bool {
 
 // heartbeatsOverdue reports whether the controller may have fenced the broker without its knowledge.
 func (m *Manager) heartbeatsOverdue() bool {
-	return m.sinceLastHeartbeat() > m.config().Member.HeartbeatInterval+time.Second
+	interval := m.config().Member.HeartbeatInterval
+	if m.currentState() == shuttingDown {
+		interval = max(interval, active.ShutdownSilence)
+	}
+	return m.sinceLastHeartbeat() > interval+time.Second
 }

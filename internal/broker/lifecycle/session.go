@@ -24,8 +24,7 @@ const (
 	controllerRetry = 500 * time.Millisecond
 	// retryReminder is the interval between warnings while registration keeps failing.
 	retryReminder = 10 * time.Second
-	// quickHeartbeat is the heartbeat interval while this broker waits to be unfenced, or any broker is in controlled
-	// shutdown.
+	// quickHeartbeat is the heartbeat interval while this broker waits to be unfenced or to shut down.
 	quickHeartbeat = 100 * time.Millisecond
 	// shutdownTimeout limits a controlled shutdown. Kubernetes kills a process 30 s after SIGTERM.
 	shutdownTimeout = 20 * time.Second
@@ -108,7 +107,9 @@ func (m *Manager) registration(endpoints []metadata.Endpoint) controller.Registr
 // immediately, because a registration cannot cordon a directory.
 func (m *Manager) sendHeartbeats() {
 	defer close(m.heartbeatsDone)
-	for completed := true; ; {
+	completed := true
+	handedOver := false // the controller has moved the leaderships for the shutdown
+	for {
 		c, request, sent := m.config().Member, m.nextHeartbeat(), time.Now()
 		if m.o.AllowFastFailover != nil {
 			m.o.AllowFastFailover(request.ShortSession)
@@ -134,31 +135,40 @@ func (m *Manager) sendHeartbeats() {
 		if err == nil && m.renewLease(sent, request, reply) {
 			wait = min(wait, active.ShortHeartbeatInterval)
 		}
-		if err != nil || request.WantShutdown || reply.IsFenced != request.WantFence ||
-			anyInControlledShutdown(m.observer.Image()) {
+		if err != nil || request.WantShutdown || reply.IsFenced != request.WantFence {
 			wait = quickHeartbeat
 		}
+		if err == nil && request.WantShutdown && !handedOver {
+			handedOver = true
+			m.fencingDelay.restart() // the image may not show the new leaders yet
+		}
 		m.heartbeatNow.Wait(m.loopCtx, wait)
+		// After the handover, any heartbeat can get the broker fenced, whether the controller runs Kafka or Tidemark.
+		for request.WantShutdown && m.mustStayListed() && m.loopCtx.Err() == nil {
+			m.heartbeatNow.Wait(m.loopCtx, quickHeartbeat)
+		}
 	}
 }
 
-// anyInControlledShutdown reports whether any broker is in controlled shutdown. The controller lets it stop only when
-// the heartbeats of all others show that they have applied the new leaders.
-func anyInControlledShutdown(image *metadata.Image) bool {
-	for b := range image.Brokers() {
-		if b.InControlledShutdown && !b.Fenced {
-			return true
+// confirmShutdowns schedules a heartbeat if a broker has begun a controlled shutdown. The controller lets it stop only
+// when the heartbeats of all others show that they have applied the new leaders. An immediate heartbeat would cut the
+// stay of a Kafka broker in the metadata from one heartbeat interval to 50 ms.
+func (m *Manager) confirmShutdowns(d *metadata.Delta, image *metadata.Image) {
+	for _, id := range d.Brokers() {
+		if b := image.Broker(id); b != nil && b.InControlledShutdown && !b.Fenced {
+			replica.RealTimer(m.fencingDelay.length, m.heartbeatNow.Raise)
+			return
 		}
 	}
-	return false
 }
 
 func (m *Manager) nextHeartbeat() controller.BrokerHeartbeat {
 	state, c, closed := m.currentState(), m.config(), m.cordonsAll()
 	h := controller.BrokerHeartbeat{BrokerID: c.NodeID, BrokerEpoch: m.epoch, CurrentOffset: m.observer.Applied(),
 		WantFence: state < running || m.o.StayFenced || m.wantFence.Load(), WantShutdown: state == shuttingDown,
-		ShortSession: m.lease.OfferShortSession() && c.Member.FastFailover, WantOffset: true,
-		AvoidLeadership: m.avoidLeadership.Load()}
+		WantOffset: true, AvoidLeadership: m.avoidLeadership.Load()}
+	// A short session would expire while the heartbeats pause for the fencing delay.
+	h.ShortSession = m.lease.OfferShortSession() && c.Member.FastFailover && !h.WantShutdown
 	cordoned := []kafka.UUID{}
 	for _, d := range m.dirs.Directories() {
 		switch {
@@ -192,7 +202,7 @@ func (m *Manager) Unfence(ctx context.Context) error {
 }
 
 // ControlledShutdown performs the controlled shutdown. It runs first, because clients and followers need the broker
-// until its leaderships have moved.
+// until its leaderships have moved, and clients also during the fencing delay.
 func (m *Manager) ControlledShutdown(ctx context.Context) {
 	defer m.loops.Wait()
 	defer m.endLoops()
@@ -203,6 +213,14 @@ func (m *Manager) ControlledShutdown(ctx context.Context) {
 	defer cancel()
 	m.lease.Suspend() // never resumed
 	pollBriefly(ctx, func() bool { return len(m.lease.Unreplicated()) == 0 })
+	// The controller fences a broker without leaderships at once, however recently they have moved.
+	for m.mustStayListed() && m.leadsNothing() && ctx.Err() == nil {
+		await.Sleep(ctx, quickHeartbeat)
+	}
+	// An active controller in this process would wait for seconds to commit the request.
+	if m.giveUpWithoutQuorum() {
+		return
+	}
 	m.setState(shuttingDown)
 	if !m.awaitShutdownApproval(ctx) {
 		return
@@ -229,13 +247,21 @@ func (m *Manager) awaitShutdownApproval(ctx context.Context) bool {
 			return true
 		case <-time.After(quickHeartbeat):
 		}
-		if m.o.LocalController != nil && m.o.LocalController.QuorumLost() {
-			m.o.Log.Info("stopping without a controlled shutdown, because most of the controllers have stopped")
+		if m.giveUpWithoutQuorum() {
 			return false
 		}
 	}
 	m.o.Log.Warn("the controller has not confirmed the shutdown; remaining leaderships move when the session ends")
 	return false
+}
+
+// giveUpWithoutQuorum reports whether no controller can confirm the shutdown, and logs that.
+func (m *Manager) giveUpWithoutQuorum() bool {
+	lost := m.o.LocalController != nil && m.o.LocalController.QuorumLost()
+	if lost {
+		m.o.Log.Info("stopping without a controlled shutdown, because most of the controllers have stopped")
+	}
+	return lost
 }
 
 // InSession reports whether the last heartbeat is so recent that the controller cannot have replaced this broker.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -174,7 +175,7 @@ func (w *Watchdog) apply(ctx context.Context, m *Manager, d *health.Decision) {
 	w.drain.postpone(m.lease, d)
 	m.avoidLeadership.Store(d.AvoidLeadership)
 	m.replicas.KeepFollowers(d.KeepFollowers)
-	moved := len(d.Resign) > 0 && !m.heartbeatsOverdue() && w.handOver(ctx, m, d)
+	moved := w.giveUpReplicas(ctx, m, d)
 	if len(d.Resign)+len(d.Withdrawn)+len(w.last.Withdrawn) > 0 {
 		m.replicas.Withdraw(d.Withdrawn)
 	}
@@ -192,12 +193,33 @@ func (w *Watchdog) apply(ctx context.Context, m *Manager, d *health.Decision) {
 	w.wasFenced = fenced
 }
 
-// handOver resigns the replicas of d.Resign, adds them to d.Withdrawn, and reports whether a leadership has moved. They
-// stop fetching first, because one more fetch would make their leaders wait for them again.
-func (w *Watchdog) handOver(ctx context.Context, m *Manager, d *health.Decision) (moved bool) {
+// giveUpReplicas resigns replicas or leaves that to the fencing, and reports whether a leadership has moved.
+//
+// Fencing would move the leaderships and remove the broker from the metadata at the same moment. A leader therefore
+// resigns first, and d.Fence is cleared until the fencing delay has passed. If it cannot resign, it is fenced at once.
+func (w *Watchdog) giveUpReplicas(ctx context.Context, m *Manager, d *health.Decision) (moved bool) {
+	leads := slices.ContainsFunc(d.Resign, func(p health.Partition) bool { return p.Leader == w.id })
+	if d.Fence && (w.last.Fence || !leads && !m.mustStayListed()) {
+		d.Resign = nil
+		d.Withdrawn = nil // a fenced broker cannot join an ISR, so it may keep fetching
+		return false
+	}
+	if len(d.Resign) > 0 && (m.heartbeatsOverdue() || !w.handOver(ctx, m, d)) {
+		return false
+	}
+	d.Fence = false
+	if leads {
+		m.fencingDelay.restart() // a stalled disk can keep the new leaders out of the image
+	}
+	return leads
+}
+
+// handOver resigns the replicas of d.Resign, adds them to d.Withdrawn, and reports whether it has succeeded. They stop
+// fetching first, because one more fetch would make their leaders wait for them again.
+func (w *Watchdog) handOver(ctx context.Context, m *Manager, d *health.Decision) bool {
 	all := d.Withdrawn
 	for _, p := range d.Resign {
-		all, moved = append(all, p.ID()), moved || p.Leader == w.id
+		all = append(all, p.ID())
 	}
 	m.replicas.Withdraw(all)
 	if err := m.resign(ctx, d.Resign); err != nil {
@@ -208,7 +230,7 @@ func (w *Watchdog) handOver(ctx context.Context, m *Manager, d *health.Decision)
 	}
 	w.node.Resigned(d.Resign)
 	d.Withdrawn = all
-	return moved
+	return true
 }
 
 func (w *Watchdog) logChange(before, now health.Status) {

@@ -47,7 +47,7 @@ type Decision struct {
 	Status
 	// Fence asks the controller to fence the broker. It is set if the broker keeps no replica in service.
 	Fence bool
-	// Without Fence, the broker must leave the ISRs of Resign, and must neither serve nor fetch Withdrawn.
+	// Unless it is fenced, the broker must leave the ISRs of Resign, and must neither serve nor fetch Withdrawn.
 	Resign    []Partition
 	Withdrawn []kafka.TopicIDPartition
 	// AvoidLeadership asks the controller to elect this broker only where no other replica can lead.
@@ -238,9 +238,7 @@ func (n *Node) plan(in Input, d *Decision) {
 		s.Aside, s.StepAsides, n.backoff = true, s.StepAsides+1, leaderBackoff.Next(n.backoff)
 	}
 	n.leadsAt = in.Now.Add(n.backoff)
-	if s.Kept == 0 && !s.Partial { // a fenced broker cannot join an ISR, so it may keep fetching
-		d.Fence, d.Resign, d.Withdrawn = true, nil, nil
-	}
+	d.Fence = s.Kept == 0 && !s.Partial
 }
 
 // mayLeave reports whether enough healthy in-sync replicas remain without this one. Slow writes are better than none,

@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/broker"
 	"tidemark/test/harness/ledger"
 	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/proc"
 	"tidemark/test/harness/s3test"
 	"tidemark/test/harness/scraper"
@@ -45,6 +46,9 @@ func NetworkOf(t *testing.T) network.Network {
 // TryStart is [broker.Start] on the network of the test.
 func TryStart(t *testing.T, o broker.Options) (*broker.Broker, error) {
 	o.Network = NetworkOf(t)
+	if o.Network == network.System {
+		o.FencingDelay = node.ShortFencingDelay
+	}
 	if InClusterRole(t) {
 		o.Properties = withClusterRole(o.Properties)
 	}

@@ -29,6 +29,9 @@ func (InProcess) String() string { return "Tidemark" }
 // stopTimeout equals the shutdown timeout of "tidemark serve".
 const stopTimeout = 30 * time.Second
 
+// ShortFencingDelay is the broker.Options.FencingDelay of nodes that run inside a test on the real clock.
+const ShortFencingDelay = 50 * time.Millisecond
+
 var errKilled = errors.New("the node was killed")
 
 type inProcessRun struct {
@@ -53,6 +56,8 @@ func (k InProcess) launch(_ testing.TB, n *Node) run {
 	if n.Host != nil {
 		r.sockets = n.Host.NewProcess()
 		o.Network, o.Clock = r.sockets, n.clock
+	} else {
+		o.FencingDelay = ShortFencingDelay
 	}
 	if k.Configure != nil {
 		k.Configure(&o)
