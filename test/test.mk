@@ -14,7 +14,7 @@ RUN       := overlay mac tmpfs
 
 SUITES := quick unit sim compat process smoke race
 VERSION_PARTS := versions-early versions-3 versions-4
-PARTS  := live newest interop clusters faults day overload soak power $(VERSION_PARTS) packages guest builds fuzz \
+PARTS  := live newest interop clusters faults hangs day overload soak power $(VERSION_PARTS) packages guest builds fuzz \
   seeds overlaps models histories upstream mutants race portable scale
 .PHONY: $(addprefix suite-,$(SUITES)) $(addprefix part-,$(PARTS))
 
@@ -82,7 +82,7 @@ test-full: ## run what CI leaves out, with a fresh seed (hours; needs .ci/instal
 # Cached results would ignore the programs that these tests start.
 suite-compat suite-process suite-smoke $(addprefix part-,$(PARTS)): GOTEST += -count=1
 
-LIVE = $(GOTEST) -tags oracle -skip '^Test(Versions|Mild|OrdinaryDay)'
+LIVE = $(GOTEST) -tags oracle -skip '^Test(Versions|Mild|Hangs|OrdinaryDay)'
 
 part-live:
 	$(LIVE) ./test/compat/... ./test/bench \
@@ -108,6 +108,10 @@ part-clusters:
 part-faults:
 	unshare --mount $(GO) test -tags oracle -count=1 -v -timeout $${TIDEMARK_SCALE:-1}h ./test/interop/cluster \
 	  -run '^TestMild/($(CLUSTER))' $(TESTFLAGS)
+
+part-hangs:
+	unshare --mount $(GO) test -tags oracle -count=1 -v -timeout 1h ./test/interop/cluster \
+	  -run '^TestHangs$$/($(CLUSTER))' $(TESTFLAGS)
 
 part-day:
 	$(GO) test -tags oracle -count=1 -v -timeout 1h ./test/interop/cluster -run '^TestOrdinaryDay$$/($(CLUSTER))' \

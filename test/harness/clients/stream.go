@@ -31,8 +31,9 @@ type Ack struct {
 
 // Failure is an error that ended a producer.
 type Failure struct {
-	Time  int64 // Unix milliseconds
+	Time  int64 // Unix milliseconds; of the start of the call if Hung is set
 	Error string
+	Hung  bool // the call that adds offsets to a transaction has not completed
 }
 
 // StartStream starts a producer that is either idempotent with acks=all, or has acks=1.

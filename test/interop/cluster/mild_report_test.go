@@ -4,6 +4,7 @@ package cluster_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -32,16 +33,32 @@ func mildReport(schedule []mildFault, results []*mildResult) string {
 	}
 	text += fmt.Sprintf(head, "fault")
 	for _, acks := range []string{"all", "1"} {
-		shown := map[faultKind]bool{}
-		for _, f := range schedule {
-			if !shown[f.Kind] {
-				shown[f.Kind] = true
-				text += mildRow(complete, string(f.Kind), acks, func(c tally) bool { return schedule[c.Fault].Kind == f.Kind })
-			}
+		for _, kind := range kindsOf(schedule) {
+			text += mildRow(complete, string(kind), acks, func(c tally) bool { return schedule[c.Fault].Kind == kind })
 		}
 		text += mildRow(complete, "**total**", acks, func(tally) bool { return true })
 	}
+	text += "\n| fault | hung exactly-once producers | their fatal errors |\n|---|--:|--:|\n"
+	for _, kind := range kindsOf(schedule) {
+		var hung, fatal []string
+		for _, r := range complete {
+			c := r.sumApplication(func(f mildFault) bool { return f.Kind == kind })
+			hung = append(hung, fmt.Sprint(c.Hung))
+			fatal = append(fatal, fmt.Sprint(c.Fatal))
+		}
+		text += fmt.Sprintf("| %s | %s | %s |\n", kind, strings.Join(hung, " / "), strings.Join(fatal, " / "))
+	}
 	return text
+}
+
+// kindsOf returns the kinds of faults in the order of their first occurrence.
+func kindsOf(schedule []mildFault) (kinds []faultKind) {
+	for _, f := range schedule {
+		if !slices.Contains(kinds, f.Kind) {
+			kinds = append(kinds, f.Kind)
+		}
+	}
+	return kinds
 }
 
 func mildRow(results []*mildResult, name, acks string, selected func(tally) bool) string {

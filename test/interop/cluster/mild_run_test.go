@@ -20,6 +20,7 @@ import (
 	"tidemark/test/harness/clients"
 	"tidemark/test/harness/cluster"
 	"tidemark/test/harness/eventually"
+	"tidemark/test/harness/exactlyonce"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/proc"
 )
@@ -51,26 +52,38 @@ func (p mildProducer) idempotent() bool { return p.Acks == "all" }
 // mildRun is a cluster with running producers.
 type mildRun struct {
 	*cluster.Cluster
-	disks   map[*cluster.Node]*loopDisk
-	streams map[mildProducer]*clients.Stream
-	isrs    *isrWatcher
-	periods []faultPeriod
+	disks       map[*cluster.Node]*loopDisk
+	streams     map[mildProducer]*clients.Stream
+	application *exactlyonce.Application
+	isrs        *isrWatcher
+	periods     []faultPeriod
+	hits        []brokerHit
 }
 
-func startMildRun(t *testing.T, controller cluster.Program, brokers []cluster.Program) *mildRun {
+// newMildRun starts the nodes of o with default configs, but no clients. binary is empty for the current Tidemark.
+func newMildRun(t *testing.T, o cluster.Options, binary string) *mildRun {
 	r := &mildRun{disks: map[*cluster.Node]*loopDisk{}, streams: map[mildProducer]*clients.Stream{}}
+	o.Measured = true
 	// This setting only keeps a broker from exiting if it starts slowly on a busy machine.
-	patient := map[string]string{"initial.broker.registration.timeout.ms": fmt.Sprint(slowestStart.Milliseconds())}
-	r.Cluster = cluster.New(t, cluster.Options{Controller: controller, Brokers: brokers, Measured: true,
-		Settings: patient})
-	var addrs []string
+	o.Settings = map[string]string{"initial.broker.registration.timeout.ms": fmt.Sprint(slowestStart.Milliseconds())}
+	r.Cluster = cluster.New(t, o)
 	for _, n := range r.Brokers {
 		r.disks[n] = newLoopDisk(t)
+		n.Binary = binary
 		n.Settings["log.dirs"] = filepath.Join(r.disks[n].dir, "data")
-		addrs = append(addrs, n.Addr)
 	}
 	r.Format(t)
 	r.start(t, r.Nodes()...)
+	r.isrs = watchISRs(t, r.Cluster)
+	return r
+}
+
+func startMildRun(t *testing.T, controller cluster.Program, brokers []cluster.Program) *mildRun {
+	r := newMildRun(t, cluster.Options{Controller: controller, Brokers: brokers}, "")
+	var addrs []string
+	for _, n := range r.Brokers {
+		addrs = append(addrs, n.Addr)
+	}
 	bootstrap := strings.Join(addrs, ",")
 	drivers := map[string]*clients.Driver{
 		"librdkafka": clients.StartDriver(t, "librdkafka", clients.Python("librdkafka")(t, bootstrap)),
@@ -89,7 +102,7 @@ func startMildRun(t *testing.T, controller cluster.Program, brokers []cluster.Pr
 	for _, p := range mildProducers {
 		r.streams[p] = drivers[p.Client].StartStream(t, p.topic(), mildPartitions, p.idempotent(), recordInterval)
 	}
-	r.isrs = watchISRs(t, r.Cluster)
+	r.application = exactlyonce.Start(t, r.Cluster, exactlyonce.Usual)
 	r.settle(t)
 	return r
 }
@@ -129,7 +142,17 @@ func (r *mildRun) target(t *testing.T, id int32) *cluster.Node {
 			}
 		}
 	}
+	r.hits = append(r.hits,
+		brokerHit{time: time.Now().UnixMilli(), fault: len(r.periods) - 1, program: r.Broker(id).Program})
 	return r.Broker(id)
+}
+
+// stopGracefully is target, followed by a graceful stop.
+func (r *mildRun) stopGracefully(t *testing.T, id int32) *cluster.Node {
+	n := r.target(t, id)
+	r.hits[len(r.hits)-1].graceful = true
+	n.Stop(t)
+	return n
 }
 
 // settle restores the ISRs and the preferred leaders, so that the next fault finds each cluster in the same state.
@@ -142,6 +165,7 @@ func (r *mildRun) settle(t *testing.T) {
 		return err == nil && r.allPartitions(ctx, func(p cluster.Partition) bool { return p.Leader == p.Replicas[0] })
 	})
 	r.awaitAcks(t)
+	r.application.AwaitProgress(t)
 }
 
 func (r *mildRun) awaitISRs(t *testing.T) {
@@ -208,7 +232,12 @@ func (r *mildRun) finish(t *testing.T, schedule []mildFault) *mildResult {
 			r.Logf(t, "the producer of %s failed at %s: %s", p.topic(), time.UnixMilli(f.Time).Format(time.TimeOnly), f.Error)
 		}
 	}
-	result := &mildResult{Schedule: schedule}
+	r.application.Finish(t)
+	failures := r.application.TakeFailures(t)
+	for _, f := range failures {
+		r.Logf(t, "%v", f)
+	}
+	result := &mildResult{Schedule: schedule, Application: tallyApplication(r.hits, failures)}
 	for _, p := range mildProducers {
 		result.Tallies = append(result.Tallies,
 			tallyFaults(p, r.periods, r.streams[p], r.countCopies(t, p.topic()), underReplicated[p.topic()])...)

@@ -86,8 +86,7 @@ func (r *mildRun) inject(t *testing.T, f mildFault) {
 			r.drainBacklog(t) // the next kill does not wait for the ISRs
 		}
 	case killBesideStopped:
-		stopped := r.target(t, f.Brokers[0])
-		stopped.Stop(t)
+		stopped := r.stopGracefully(t, f.Brokers[0])
 		time.Sleep(2 * time.Second)
 		killed := r.target(t, f.Brokers[1])
 		killed.Kill(t)
@@ -96,8 +95,7 @@ func (r *mildRun) inject(t *testing.T, f mildFault) {
 		r.start(t, stopped)
 	case rollingRestart:
 		for _, id := range f.Brokers {
-			n := r.target(t, id)
-			n.Stop(t)
+			n := r.stopGracefully(t, id)
 			time.Sleep(f.Length)
 			r.start(t, n)
 			r.awaitISRs(t)

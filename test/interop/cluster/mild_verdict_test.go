@@ -17,8 +17,9 @@ const inFlightMargin = 5
 
 // mildResult is the result of one cluster.
 type mildResult struct {
-	Schedule []mildFault
-	Tallies  []tally
+	Schedule    []mildFault
+	Tallies     []tally
+	Application []applicationTally // for each fault
 }
 
 // sum adds up some tallies, and counts their producers. A nil result has none.
@@ -47,7 +48,8 @@ func (r *mildResult) sum(selected func(tally) bool) (total tally, producers int)
 //
 // Fatal errors and the records of idempotent producers have no margin. Neither has the loss of records that were sent
 // during a pause or stall, since they were not in flight when it began. Other records with acks=1 have
-// [inFlightMargin].
+// [inFlightMargin]. No exactly-once producer may hang after the graceful stop of a Tidemark broker, even if some do on
+// Kafka. Other hangs are only reported, because librdkafka's bug strikes by chance in both programs.
 //
 // Records with acks=1 are not compared for a fault that hits only Kafka brokers. For example, it depends on the time of
 // the last heartbeat whether such a broker is fenced in a pause of 8 s, and then loses what waits in its sockets.
@@ -76,6 +78,14 @@ func (r *mildResult) worseThan(kafka *mildResult, brokers []cluster.Program) (fi
 	compare(all, "fatal errors", 0, func(tally) bool { return true }, func(c tally) int { return c.Fatal })
 	compare(all, "lost records with acks=all", 0, tally.idempotent, lost)
 	compare(all, "duplicates with acks=all", 0, tally.idempotent, duplicated)
+	application := r.sumApplication(anyFault)
+	if theirs := kafka.sumApplication(anyFault).Fatal; application.Fatal > theirs {
+		findings = append(findings, fmt.Sprintf("%d fatal errors in the exactly-once application; Kafka has %d",
+			application.Fatal, theirs))
+	}
+	if hung := application.HungAfterTidemarkStop; hung > 0 {
+		findings = append(findings, fmt.Sprintf("%d exactly-once producers hang after a graceful stop", hung))
+	}
 	for kind, margin := range margins {
 		selected := func(c tally) bool {
 			return !c.idempotent() && r.Schedule[c.Fault].Kind == kind && hitsTidemark(r.Schedule[c.Fault])
@@ -107,7 +117,8 @@ func TestMildVerdict(t *testing.T) {
 		{"1", tally{Fault: pauseOfKafka, Lost: 99, LostWhileFrozen: 99}, tally{}, false},
 	} {
 		c.ours.Acks, c.kafka.Acks = c.acks, c.acks
-		ours, kafka := &mildResult{schedule, []tally{c.ours}}, &mildResult{schedule, []tally{c.kafka}}
+		ours := &mildResult{Schedule: schedule, Tallies: []tally{c.ours}}
+		kafka := &mildResult{Schedule: schedule, Tallies: []tally{c.kafka}}
 		if findings := ours.worseThan(kafka, cluster.Mixed); (len(findings) > 0) != c.worse {
 			t.Errorf("%+v: got the findings %q", c, findings)
 		}

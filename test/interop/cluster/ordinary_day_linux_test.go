@@ -32,7 +32,7 @@ func TestOrdinaryDay(t *testing.T) {
 		for _, n := range c.Brokers {
 			n.Binary, n.Settings["log.dirs"] = binary, filepath.Join(disk, n.Name, "data")
 		}
-		result := day.Run(t, c, day.Options{LeadersPerBroker: 2, PartitionBytes: *dayMiB << 20,
+		result := day.Run(t, c, day.Options{LeadersPerBroker: 2, PartitionBytes: *dayMiB << 20, ExactlyOnce: true,
 			EvictCache: func(n *cluster.Node) { pagecache.Evict(t, filepath.Join(disk, n.Name, "*/*/*.log")) }})
 		names, results = append(names, filepath.Base(t.Name())), append(results, result)
 		return result.Violations()

@@ -20,6 +20,7 @@ import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.admin.OffsetSpec;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.consumer.SubscriptionPattern;
@@ -27,6 +28,7 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.errors.TimeoutException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 import org.apache.kafka.common.utils.AppInfoParser;
@@ -46,7 +48,7 @@ public final class Driver {
     private final Admin admin;
     private final Map<String, KafkaProducer<String, String>> producers = new HashMap<>();
     private final Map<String, KafkaConsumer<String, String>> consumers = new HashMap<>();
-    private final Map<String, Stream> streams = new HashMap<>();
+    private final Map<String, Background> tasks = new HashMap<>();
 
     private Driver(String addr) {
         connection.put("bootstrap.servers", addr);
@@ -255,36 +257,67 @@ public final class Driver {
             }
             case "poll" -> poll(r, answer);
             case "commit" -> commit(r);
-            case "stream" -> streams.put(id, new Stream(settings(), r));
-            case "report" -> streams.get(id).report(answer);
-            case "finish" -> streams.get(id).finish();
+            case "stream" -> tasks.put(id, new Stream(settings(), r).start());
+            case "transformer" -> tasks.put(id, new Transformer(settings(), r).start());
+            case "report" -> tasks.get(id).report(answer);
+            case "finish" -> tasks.get(id).finish();
             case "close" -> close(id);
             default -> throw new IllegalArgumentException("no such request");
         }
     }
 
-    /** Produces numbered records in the background; see stream.go. */
-    private static final class Stream {
-        private final FutureTask<Void> task;
+    /** Runs one producer after another on its own thread, and collects events for the next report. */
+    private abstract static class Background {
+        volatile boolean finished;
         private ObjectNode unreported = JSON.createObjectNode();
-        private volatile boolean finished;
+        private final FutureTask<Void> task = new FutureTask<>(() -> {
+            while (!finished) {
+                runProducer();
+            }
+            return null;
+        });
+
+        /** Returns when the task is finished or the producer has failed. */
+        abstract void runProducer() throws InterruptedException;
+
+        Background start() {
+            new Thread(task).start();
+            return this;
+        }
+
+        synchronized void add(String list, ObjectNode event) {
+            event.putIfAbsent("time", event.numberNode(System.currentTimeMillis()));
+            unreported.withArray(list).add(event);
+        }
+
+        synchronized void report(ObjectNode answer) {
+            answer.setAll(unreported);
+            unreported = JSON.createObjectNode();
+        }
+
+        void finish() throws Exception {
+            finished = true;
+            task.get();
+        }
+    }
+
+    /** Produces numbered records in the background; see stream.go. */
+    private static final class Stream extends Background {
+        private final Properties p;
+        private final JsonNode r;
         private int number;
 
         Stream(Properties p, JsonNode r) {
+            this.p = p;
+            this.r = r;
             p.put("enable.idempotence", r.path("idempotent").asBoolean());
             p.put("acks", r.path("idempotent").asBoolean() ? "all" : "1");
             p.put("delivery.timeout.ms", Integer.MAX_VALUE);
             p.put("max.block.ms", Integer.MAX_VALUE);
-            task = new FutureTask<>(() -> {
-                while (!finished) {
-                    runProducer(p, r);
-                }
-                return null;
-            });
-            new Thread(task).start();
         }
 
-        private void runProducer(Properties p, JsonNode r) throws InterruptedException {
+        @Override
+        void runProducer() throws InterruptedException {
             var producer = new KafkaProducer<>(p, new StringSerializer(), new StringSerializer());
             var error = new AtomicReference<Exception>();
             var permits = new HashMap<Integer, Semaphore>();
@@ -319,19 +352,74 @@ public final class Driver {
             }
             producer.close(Duration.ZERO);
         }
+    }
 
-        private synchronized void add(String list, ObjectNode event) {
-            unreported.withArray(list).add(event.put("time", System.currentTimeMillis()));
+    /** An exactly-once application; see transformer.go. */
+    private static final class Transformer extends Background {
+        private final String id;
+        private final String output;
+        private final Properties producerConfig = new Properties();
+        private final KafkaConsumer<String, String> consumer;
+        private long sendingOffsetsSince; // Unix milliseconds, or 0 outside that call
+
+        Transformer(Properties p, JsonNode r) {
+            id = text(r, "id");
+            output = text(r, "topic");
+            producerConfig.putAll(p);
+            producerConfig.put("transactional.id", id);
+            p.put("group.id", id);
+            p.put("auto.offset.reset", "earliest");
+            p.put("enable.auto.commit", "false");
+            p.put("isolation.level", "read_committed");
+            consumer = new KafkaConsumer<>(p, new StringDeserializer(), new StringDeserializer());
+            consumer.subscribe(List.of(text(r, "from")));
         }
 
-        synchronized void report(ObjectNode answer) {
-            answer.setAll(unreported);
-            unreported = JSON.createObjectNode();
+        @Override
+        void runProducer() {
+            var producer = new KafkaProducer<>(producerConfig, new StringSerializer(), new StringSerializer());
+            try {
+                producer.initTransactions(); // ends the transaction of the previous producer
+                rewind();
+                while (!finished) {
+                    var records = consumer.poll(POLL_WAIT);
+                    if (!records.isEmpty()) {
+                        transact(producer, records);
+                    }
+                }
+            } catch (KafkaException | IllegalStateException e) {
+                ObjectNode failure = JSON.createObjectNode().put("error", e + ", caused by " + e.getCause());
+                if (e instanceof TimeoutException && sendingOffsetsSince != 0) {
+                    failure.put("hung", true).put("time", sendingOffsetsSince);
+                }
+                add("failures", failure);
+            }
+            sendingOffsetsSince = 0;
+            producer.close(Duration.ZERO);
         }
 
-        void finish() throws Exception {
-            finished = true;
-            task.get();
+        private void transact(KafkaProducer<String, String> producer, ConsumerRecords<String, String> records) {
+            try {
+                producer.beginTransaction();
+                for (ConsumerRecord<String, String> c : records) {
+                    producer.send(new ProducerRecord<>(output, c.partition(), null, id + " " + c.value()));
+                }
+                sendingOffsetsSince = System.currentTimeMillis();
+                producer.sendOffsetsToTransaction(records.nextOffsets(), consumer.groupMetadata());
+                sendingOffsetsSince = 0;
+                producer.commitTransaction();
+            } catch (TimeoutException e) {
+                throw e; // the producer allows no abort while the outcome is unknown
+            } catch (KafkaException e) {
+                sendingOffsetsSince = 0;
+                producer.abortTransaction(); // throws if the error is fatal
+                rewind();
+            }
+        }
+
+        private void rewind() {
+            consumer.committed(consumer.assignment()).forEach(
+                (partition, committed) -> consumer.seek(partition, committed == null ? 0 : committed.offset()));
         }
     }
 

@@ -6,7 +6,8 @@ arguments are the library (the name of a module beside this one) and the broker.
 A library has the methods create, remove, list, offset_for_time, producer, consumer and copy; a producer has produce,
 begin, end and close; a consumer has poll, commit and close. For the test of logins, a library also has login, which
 sets how the next producers and consumers connect, and connect, which makes one attempt to log in and send a request.
-For the comparison under faults, it has stream, whose result has report and finish; see stream.go.
+For the comparison under faults, it has stream and transformer, whose results have report and finish; see stream.go and
+transformer.go.
 """
 import importlib
 import json
@@ -42,7 +43,7 @@ class Session:
             return {"topics": list(self.library.list())}
         elif what == "time":
             return {"offset": self.library.offset_for_time(r["topic"], r.get("time", 0))}
-        elif what in ("producer", "consumer", "stream"):
+        elif what in ("producer", "consumer", "stream", "transformer"):
             self.opened[r["id"]] = getattr(self.library, what)(r)
         elif what == "copy":
             self.library.copy(r)

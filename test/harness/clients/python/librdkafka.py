@@ -5,11 +5,13 @@ import functools
 import threading
 from concurrent import futures
 from time import time_ns
+from typing import Any
 
 import confluent_kafka as ck
 from confluent_kafka import admin
 
 from driver import PATIENCE, POLL_WAIT, seen
+from librdkafka_transformer import Transformer
 
 
 class Library:
@@ -65,6 +67,9 @@ class Library:
 
     def stream(self, r):
         return Stream(self.base, r)
+
+    def transformer(self, r: dict[str, Any]) -> Transformer:
+        return Transformer(self.base, r)
 
     def copy(self, r):
         producer = ck.Producer(self.base | {"transactional.id": r["transactional"]})

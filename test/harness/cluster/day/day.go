@@ -3,12 +3,14 @@
 package day
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
 	"time"
 
 	"tidemark/test/harness/cluster"
+	"tidemark/test/harness/exactlyonce"
 )
 
 const (
@@ -20,17 +22,20 @@ const (
 type Options struct {
 	LeadersPerBroker int   // in the topic that the clients use
 	PartitionBytes   int64 // of each of its partitions, and of the compacted one
+	// ExactlyOnce adds the application of package exactlyonce, which needs real processes.
+	ExactlyOnce bool
 	// EvictCache removes the records of a broker from the page cache. It is called before each step.
 	EvictCache func(*cluster.Node)
 }
 
 type run struct {
 	*cluster.Cluster
-	t         *testing.T
-	options   Options
-	clients   *cluster.TimedWorkload
-	compacted *compactedTopic
-	starts    int64 // of brokers, during the steps
+	t           *testing.T
+	options     Options
+	clients     *cluster.TimedWorkload
+	application *exactlyonce.Application // nil without Options.ExactlyOnce
+	compacted   *compactedTopic
+	starts      int64 // of brokers, during the steps
 }
 
 // Run needs three brokers that are neither formatted nor started. It fails the test if a record or the outcome of a
@@ -41,6 +46,9 @@ func Run(t *testing.T, c *cluster.Cluster, o Options) Result {
 	result := Result{partitionBytes: o.PartitionBytes}
 	for _, s := range steps {
 		result.steps = append(result.steps, r.measure(s))
+	}
+	if r.application != nil {
+		r.application.Finish(t)
 	}
 	r.compacted.check(t)
 	evidence := r.clients.Check(t)
@@ -71,6 +79,9 @@ func (r *run) prepare() {
 		slices.Repeat(cluster.DefaultAssignment, r.options.LeadersPerBroker)...)
 	r.clients = r.StartTimedWorkload(t, eventsTopic)
 	r.fillEvents()
+	if r.options.ExactlyOnce {
+		r.application = exactlyonce.Start(t, r.Cluster, exactlyonce.Usual)
+	}
 	r.SetRoundTrip(roundTrip)
 	r.clients.AwaitConsumers(t)
 	r.settle()
@@ -103,6 +114,11 @@ func (r *run) measure(s step) *measurement {
 	if err != nil {
 		m.Errors = append(m.Errors, err)
 	}
+	if r.application != nil {
+		for _, f := range r.application.TakeFailures(r.t) {
+			m.Errors = append(m.Errors, errors.New(f.String()))
+		}
+	}
 	r.Logf(r.t, "read %s MiB, wrote %s MiB, errors: %v", mebibytes(m.read), mebibytes(m.written), m.Errors)
 	return m
 }
@@ -117,6 +133,11 @@ func (r *run) settle() {
 		r.WaitInSync(r.t, topic)
 	}
 	r.clients.AwaitProgress(r.t)
+	if r.application != nil {
+		r.WaitInSync(r.t, exactlyonce.InputTopic)
+		r.WaitInSync(r.t, exactlyonce.OutputTopic)
+		r.application.AwaitProgress(r.t)
+	}
 }
 
 func (r *run) diskBytes() (read, written int64) {
