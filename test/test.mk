@@ -14,8 +14,8 @@ RUN       := overlay mac tmpfs
 
 SUITES := quick unit sim compat process smoke race
 VERSION_PARTS := versions-early versions-3 versions-4
-PARTS  := live newest interop clusters faults hangs day overload soak power $(VERSION_PARTS) packages guest builds fuzz \
-  seeds overlaps models histories upstream mutants race portable scale
+PARTS  := live newest interop clusters faults hangs day overload soak power $(VERSION_PARTS) packages guest builds \
+  fuzz seeds overlaps models histories upstream mutants race portable scale
 .PHONY: $(addprefix suite-,$(SUITES)) $(addprefix part-,$(PARTS))
 
 # TIDEMARK_SEED selects the cases of random tests, and TIDEMARK_SCALE multiplies their number; see test/harness/trial.

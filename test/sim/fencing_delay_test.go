@@ -117,7 +117,9 @@ func TestStoppingBrokerStaysListed(t *testing.T) {
 		combined := cluster.Options{Combined: cluster.AllGo, Settings: settings}
 		nothing := func(*cluster.Node) {}
 		t.Run(name+"/active controller", func(t *testing.T) {
-			run(t, combined, func(t *testing.T, c *cluster.Cluster) { stopAndWatch(t, c, c.ActiveController(t), nothing) })
+			run(t, combined, func(t *testing.T, c *cluster.Cluster) {
+				stopAndWatch(t, c, c.ActiveController(t), nothing)
+			})
 		})
 		t.Run(name+"/voter", func(t *testing.T) {
 			run(t, combined, func(t *testing.T, c *cluster.Cluster) {

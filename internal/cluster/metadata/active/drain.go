@@ -11,10 +11,10 @@ import (
 const (
 	// ShutdownSkew is how long brokers that were signaled together with the controller may take to begin their shutdown.
 	ShutdownSkew = 300 * time.Millisecond
-	// FencingDelay is how long a broker that stops or steps aside stays in the metadata after its leaderships have moved.
-	// A Kafka broker stays for one heartbeat interval, and this is its default. Meanwhile, the broker's errors send clients
-	// to the new leaders and coordinators. librdkafka's send_offsets_to_transaction never returns if the group
-	// coordinator leaves the metadata before such an error.
+	// FencingDelay is how long a broker that stops or steps aside stays in the metadata after its leaderships have
+	// moved. A Kafka broker stays for one heartbeat interval, and this is its default. Meanwhile, the broker's errors
+	// send clients to the new leaders and coordinators. librdkafka's send_offsets_to_transaction never returns if the
+	// group coordinator leaves the metadata before such an error.
 	FencingDelay = 2 * time.Second
 	// ShutdownSilence is the longest pause in the heartbeats of a broker in controlled shutdown. The broker sends none
 	// during the FencingDelay, which starts again if it applies the new leaders before the end.
