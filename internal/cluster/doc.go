@@ -3,6 +3,7 @@
 //   - metadata/controller: the rules for topics, brokers and elections, without I/O
 //   - health: the rules by which a node that cannot serve steps aside, without I/O
 //   - peer: connections to other nodes
+//   - suggestion: the command lines that logs and reports suggest to an operator
 //   - metadata/metalog: the files of the metadata log
 //   - metadata/voter: consensus on that log, using etcd's Raft library
 //   - metadata/active: the active controller of one epoch

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"tidemark/internal/cluster/metadata/controller"
+	"tidemark/internal/cluster/suggestion"
 	"tidemark/internal/human/printable"
 	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka/metadata"
@@ -52,7 +52,7 @@ func (v *view) resetPanel(image *metadata.Image, c *consumersPanel) *resetPanel 
 		topic += ":" + itoa(v.partition)
 	}
 	var server string
-	server, r.Secured = controller.BootstrapServer(image.Brokers())
+	server, r.Secured = suggestion.BootstrapServer(image.Brokers())
 	r.Command = shell.Tidemark("kafka-consumer-groups").Flag("--bootstrap-server", server).
 		Flag("--group", cmp.Or(r.Group, "GROUP")).Flag("--topic", topic).Add("--reset-offsets").
 		Flag("--to-datetime", datetime(time.UnixMilli(v.at).In(v.now.Location())))

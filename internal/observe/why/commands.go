@@ -4,7 +4,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"tidemark/internal/cluster/metadata/controller"
+	"tidemark/internal/cluster/suggestion"
 	"tidemark/internal/human/printable"
 	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka/metadata"
@@ -47,11 +47,11 @@ func (f *Finding) recommend(steps ...adviceStep) *Finding {
 
 // toolCommand returns the start of a command line that connects to the cluster.
 func (cs *clusterState) toolCommand(name string) shell.Command {
-	address, secured := controller.BootstrapServer(cs.reachableBrokers)
+	address, secured := suggestion.BootstrapServer(cs.reachableBrokers)
 	if cs.client != nil {
 		address, secured = cs.client.Bootstrap, cs.client.Secured
 	}
-	return controller.ToolCommand(name, address, secured)
+	return suggestion.ToolCommand(name, address, secured)
 }
 
 func (cs *clusterState) reachableBrokers(yield func(*metadata.Broker) bool) {
@@ -64,11 +64,11 @@ func (cs *clusterState) reachableBrokers(yield func(*metadata.Broker) bool) {
 
 // explainPlaceholders adds a line of advice for each placeholder that the operator must fill in.
 func (f *Finding) explainPlaceholders() {
-	if strings.Contains(f.Advice, "--bootstrap-server "+controller.UnknownAddress) {
-		f.recommend(say("Replace " + controller.UnknownAddress + " with the address of a broker."))
+	if strings.Contains(f.Advice, "--bootstrap-server "+suggestion.UnknownAddress) {
+		f.recommend(say("Replace " + suggestion.UnknownAddress + " with the address of a broker."))
 	}
-	if strings.Contains(f.Advice, "--command-config "+controller.AdminConfig) {
-		f.recommend(say(controller.AdminConfig +
+	if strings.Contains(f.Advice, "--command-config "+suggestion.AdminConfig) {
+		f.recommend(say(suggestion.AdminConfig +
 			" is a placeholder for the file with an administrator's SASL or TLS settings."))
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/cluster/metadata/controller"
+	"tidemark/internal/cluster/suggestion"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/serve/incident"
@@ -54,7 +54,7 @@ func (cs *clusterState) controllerClient(n *node, r *incidentGroup) (one *Findin
 		return nil
 	}
 	one.prominent, one.unknownScope = true, true
-	address, _ := controller.BootstrapServer(cs.reachableBrokers)
+	address, _ := suggestion.BootstrapServer(cs.reachableBrokers)
 	return one.advise("Set the client's bootstrap.servers to a broker's listener, such as %s. If it is already set that "+
 		"way, check that no advertised.listeners or port mapping leads to the controller's port.", address)
 }

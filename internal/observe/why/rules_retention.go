@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
+
 	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/inspect"

@@ -10,6 +10,7 @@ import (
 
 	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/metadata/controller"
+	"tidemark/internal/cluster/suggestion"
 	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
@@ -142,8 +143,8 @@ func (c *Controller) logWaiting(image *metadata.Image, waiting []controller.Reco
 }
 
 func electionCommand(image *metadata.Image, blocked []controller.Recovery) shell.Command {
-	address, secured := controller.BootstrapServer(image.Brokers())
-	command := controller.ToolCommand("kafka-leader-election", address, secured).Add("--election-type unclean")
+	address, secured := suggestion.BootstrapServer(image.Brokers())
+	command := suggestion.ToolCommand("kafka-leader-election", address, secured).Add("--election-type unclean")
 	if len(blocked) > 1 {
 		return command.Add("--all-topic-partitions")
 	}

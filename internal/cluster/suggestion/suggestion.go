@@ -1,4 +1,5 @@
-package controller
+// Package suggestion builds the command lines that logs, reports and the web UI suggest to an operator.
+package suggestion
 
 import (
 	"cmp"
