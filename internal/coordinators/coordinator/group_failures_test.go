@@ -166,10 +166,9 @@ func TestErrorsOfTheGroupReachTheClient(t *testing.T) {
 
 func TestGroupRequestsThatReachNoShard(t *testing.T) {
 	w, got := newGroupFixture(t), new(responses)
-	expect := func(id string, want, wantOfHeartbeat error) {
+	expect := func(id string, want, wantOfSync, wantOfHeartbeat error) {
 		t.Helper()
 		w.join(id, got)
-		w.sync(id, got)
 		w.Leave(id, nil, errorTo[[]error](got))
 		w.CommitTransactional(&group.CommitRequest{Group: id}, Transaction{}, errorTo[[]error](got))
 		w.DeleteOffsets(id, nil, errorTo[[]error](got))
@@ -177,13 +176,15 @@ func TestGroupRequestsThatReachNoShard(t *testing.T) {
 		w.DescribeStreams(id, errorTo[group.StreamsDescription](got))
 		w.AlterShareOffsets(id, nil, errorTo[[]error](got))
 		w.DeleteShareOffsets(id, nil, errorTo[[]group.ShareDeletion](got))
-		got.expect(t, repeatError(want, 9)...)
+		got.expect(t, repeatError(want, 8)...)
+		w.sync(id, got)
+		got.expect(t, wantOfSync)
 		w.Heartbeat(id, "a", nil, 1, got.add)
 		got.expect(t, wantOfHeartbeat)
 	}
 	w.runtime.Elect(0, 1, w.log)
-	expect("", group.ErrInvalidGroupID, group.ErrInvalidGroupID)
-	expect("g", ErrLoading, nil)
+	expect("", group.ErrInvalidGroupID, group.ErrInvalidGroupID, group.ErrInvalidGroupID)
+	expect("g", ErrLoading, group.ErrRebalance, nil)
 	w.List(group.Filter{}, errorTo[[]group.Listed](got))
 	w.Statuses("", errorTo[[]group.Status](got))
 	got.expect(t, ErrLoading, ErrLoading)
@@ -197,7 +198,7 @@ func TestGroupRequestsThatReachNoShard(t *testing.T) {
 	got.expect(t, ErrCannotWrite, ErrCannotWrite)
 
 	w.o.Image = metadata.NewImage
-	expect("g", ErrNotCoordinator, ErrNotCoordinator)
+	expect("g", ErrNotCoordinator, ErrNotCoordinator, ErrNotCoordinator)
 	w.Close()
 	w.expectStates()
 }

@@ -133,6 +133,8 @@ func (g *Groups) Join(r *group.JoinRequest, done func(group.JoinResponse)) {
 }
 
 // Sync gives a member its assignment; see group.StateMachine.Sync. It can also fail with group.ErrInvalidGroupID.
+// While the partition is loading it fails with group.ErrRebalance, because clients do not expect ErrLoading in this
+// response (KAFKA-21468).
 func (g *Groups) Sync(r *group.SyncRequest, done func(group.SyncResponse)) {
 	if r.Group == "" {
 		done(group.SyncResponse{Err: group.ErrInvalidGroupID})
@@ -143,6 +145,9 @@ func (g *Groups) Sync(r *group.SyncRequest, done func(group.SyncResponse)) {
 		ran = true
 		return m.Sync(r, done)
 	}, func(err error) {
+		if errors.Is(err, ErrLoading) {
+			err = group.ErrRebalance
+		}
 		if !ran {
 			done(group.SyncResponse{Err: err})
 		}

@@ -50,6 +50,8 @@ type classicGroup struct {
 	waitingJoin     int               // members with a pending JoinGroup request
 	supporters      counts            // protocol → number of members that support it
 
+	downgraded bool // the group was loaded from the record that converted it from a consumer group
+
 	subscribed      map[string]bool // subscribed topics; valid only if subscribedKnown
 	subscribedKnown bool
 

@@ -18,6 +18,8 @@ func (m *StateMachine) replayClassic(id string, value []byte) error {
 	c := newClassic(m, id)
 	c.stateMs, c.generation, c.protocol = v.CurrentStateMs, v.Generation, v.Protocol
 	c.protocolType = v.ProtocolType
+	c.downgraded = m.erasedConsumerGroup == id
+	m.erasedConsumerGroup = ""
 	if v.Leader != nil {
 		c.leader = *v.Leader
 	}

@@ -83,7 +83,7 @@ func (c *consumerGroup) stateName() string {
 	case len(c.members) == 0:
 		return "Empty"
 	case c.epoch > c.assignmentEpoch:
-		return "Assigning"
+		return Assigning
 	}
 	for _, m := range c.members {
 		if !m.IsReconciled(c.assignmentEpoch) {

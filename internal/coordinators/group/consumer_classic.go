@@ -63,7 +63,7 @@ func (s *consumerStep) joinClassic(r *JoinRequest) (next *stored.ConsumerMember,
 	}
 	wanted, ok := readSubscription(r.Protocols[0].Metadata, false)
 	if !ok {
-		return nil, false, ErrUnexpected
+		return nil, false, ErrInconsistentProtocol
 	}
 	old, replaced, err := s.classicMemberFor(r, id)
 	if err != nil {
@@ -192,11 +192,34 @@ func (c *consumerGroup) heartbeatClassic(id string, instanceID *string, generati
 	}
 	c.expectSession(m)
 	if m.Epoch < c.assignmentEpoch || m.State == stored.MemberUnrevoked ||
-		m.State == stored.MemberUnreleased && !c.awaitsRelease(m) {
+		m.State == stored.MemberUnreleased && !c.awaitsRelease(m) || c.needsClassicJoin() {
 		c.startJoinTimer(m)
 		return ErrRebalance
 	}
 	return nil
+}
+
+// needsClassicJoin reports whether a new target assignment is due and only a JoinGroup request can compute it, because
+// no member sends heartbeats of the consumer protocol (KAFKA-21431). If migration is disabled, that request would fail
+// and stop the member.
+func (c *consumerGroup) needsClassicJoin() bool {
+	if c.counts.classics+c.counts.absent < len(c.members) || c.m.o.Config().ConsumerMigration == MigrateNever {
+		return false
+	}
+	epoch := c.epoch
+	if c.topicsChanged() { // classic members leave it to their leader to notice this, and none of them is the leader
+		epoch++
+	}
+	return c.targetIsDue(epoch, c.m.o.ConsumerConfig(c.id).AssignmentIntervalMs)
+}
+
+// topicsChanged reports whether the subscribed topics or their partitions have changed since the epoch began.
+func (c *consumerGroup) topicsChanged() bool {
+	image := c.m.o.Image()
+	if c.checked != image && c.metadataHash == c.m.hashes.group(image, c.counts.subscribed(c.regexes)) {
+		c.checked = image
+	}
+	return c.checked != image
 }
 
 // leaveClassic handles a classic LeaveGroup request, which may also name members of the consumer protocol.

@@ -91,7 +91,7 @@ func (m *StateMachine) ConsumerHeartbeat(r *ConsumerHeartbeat) (response Consume
 	if err != nil {
 		return response, nil, err
 	}
-	s := &consumerStep{c: c, changeSet: c.begin(records)}
+	s := &consumerStep{c: c, changeSet: c.begin(records), endsRebalance: m.inClassicRebalance(r.Group)}
 	response, err = s.heartbeat(r)
 	if err != nil {
 		return ConsumerResponse{}, nil, err
@@ -129,6 +129,9 @@ type consumerStep struct {
 	epoch   int32          // the group's epoch after the step
 	counts  consumerCounts // the group's counts after the step; set by updateMetadata
 	regexes bool           // the regex subscriptions must be resolved again
+	// endsRebalance is set if the step upgrades a classic group during a rebalance. The converted assignment is then
+	// incomplete, so the group needs a new epoch even if the joining member changes no subscription.
+	endsRebalance bool
 }
 
 func (s *consumerStep) heartbeat(r *ConsumerHeartbeat) (ConsumerResponse, error) {
@@ -150,7 +153,7 @@ func (s *consumerStep) heartbeat(r *ConsumerHeartbeat) (ConsumerResponse, error)
 	if err != nil {
 		return ConsumerResponse{}, err
 	}
-	s.maybeBumpEpoch(bump || s.changesAssignor(old, next))
+	s.maybeBumpEpoch(bump || s.endsRebalance || s.changesAssignor(old, next))
 	to, toEpoch := s.targetFor(next)
 	next, err = s.reconcile(next, to, toEpoch, changed, r.Owned)
 	if err != nil {

@@ -13,6 +13,7 @@ func (c *consumerGroup) replay(key stored.Key, value []byte) (err error) {
 		if value == nil {
 			c.stopTimers()
 			delete(c.m.groups, c.id)
+			c.m.erasedConsumerGroup = c.id
 			return nil
 		}
 		c.epoch, c.metadataHash, err = stored.DecodeEpoch(value)

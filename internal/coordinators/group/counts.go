@@ -25,6 +25,7 @@ type consumerCounts struct {
 	topics, patterns, assignors counts
 	classics                    int    // members that use the classic protocol
 	protocols                   counts // what those members offer
+	absent                      int    // static members of the consumer protocol that have left temporarily
 }
 
 func newConsumerCounts() consumerCounts {
@@ -33,7 +34,7 @@ func newConsumerCounts() consumerCounts {
 
 func (c consumerCounts) clone() consumerCounts {
 	return consumerCounts{topics: maps.Clone(c.topics), patterns: maps.Clone(c.patterns),
-		assignors: maps.Clone(c.assignors), classics: c.classics, protocols: maps.Clone(c.protocols)}
+		assignors: maps.Clone(c.assignors), classics: c.classics, protocols: maps.Clone(c.protocols), absent: c.absent}
 }
 
 // add counts a member if n is 1, and stops counting it if n is -1.
@@ -48,6 +49,8 @@ func (c *consumerCounts) add(n int, m *stored.ConsumerMember) {
 	if m.Classic != nil {
 		c.classics += n
 		c.protocols.add(n, protocolNames(m.Classic.Protocols)...)
+	} else if m.Epoch == staticLeaveEpoch {
+		c.absent += n
 	}
 }
 

@@ -41,6 +41,9 @@ func recount(members map[string]*stored.ConsumerMember) consumerCounts {
 		if m.Pattern() != "" {
 			c.patterns[m.Pattern()]++
 		}
+		if m.Classic == nil && m.Epoch == staticLeaveEpoch {
+			c.absent++
+		}
 		if m.Assignor != nil {
 			c.assignors[*m.Assignor]++
 		}

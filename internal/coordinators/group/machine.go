@@ -79,6 +79,9 @@ type StateMachine struct {
 	pending      pendingOffsets
 	hashes       topicHashes
 	topicFilters map[string]func(topic string) bool // by group, the ConsumerHeartbeat.Visible used to resolve regexes
+	// erasedConsumerGroup is the id in the last replayed tombstone of a consumer group, until the next record of a
+	// classic group. A downgrade writes these two in a row.
+	erasedConsumerGroup string
 
 	histories histories
 }
@@ -190,8 +193,8 @@ func (m *StateMachine) Replay(r ReplayedRecord) error {
 	return nil
 }
 
-// Loaded is called after the log is replayed. It starts the members' session timers. Groups above the size limit begin
-// a rebalance, and Loaded returns their writes.
+// Loaded is called after the log is replayed. It starts the members' session timers. Classic groups may begin a
+// rebalance, and Loaded returns their writes.
 func (m *StateMachine) Loaded() []*Write {
 	var writes []*Write
 	for _, id := range sortedKeys(m.groups) {
@@ -202,13 +205,16 @@ func (m *StateMachine) Loaded() []*Write {
 	return writes
 }
 
-// loaded starts the session timers of all members. A group above the size limit must rebalance.
+// loaded starts the session timers of all members, and a rebalance if the stored assignment cannot stay.
 func (c *classicGroup) loaded() *Write {
 	for _, one := range c.members {
 		c.expectHeartbeat(one, one.sessionTimeoutMs)
 	}
 	if len(c.members) > int(c.m.o.Config().MaxSize) {
 		return c.prepareRebalance("loaded group is over capacity")
+	}
+	if c.missedDowngradeRebalance() {
+		return c.prepareRebalance(downgradeTrigger)
 	}
 	return nil
 }

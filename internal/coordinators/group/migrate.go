@@ -32,10 +32,6 @@ func (m *StateMachine) upgrade(g *classicGroup) (*consumerGroup, []Record, error
 		g.respondJoin(one, JoinResponse{Err: ErrRebalance, MemberID: one.id, Generation: NoGeneration})
 		one.respondSync(SyncResponse{Err: ErrRebalance})
 	}
-	if len(g.members) > 0 && g.protocol == nil {
-		// The first rebalance has not selected a protocol yet. Kafka also fails in this case.
-		return nil, nil, ErrUnexpected
-	}
 	c := newConsumer(m, g.id)
 	c.epoch, c.assignmentEpoch = g.generation, g.generation
 	image := m.o.Image()
@@ -55,10 +51,17 @@ func (m *StateMachine) upgrade(g *classicGroup) (*consumerGroup, []Record, error
 	return c, append(g.tombstones(), c.records()...), nil
 }
 
+// inClassicRebalance reports whether a group is a classic group whose members wait for a new assignment.
+func (m *StateMachine) inClassicRebalance(id string) bool {
+	g := m.findClassic(id)
+	return g != nil && (g.state == PreparingRebalance || g.state == CompletingRebalance)
+}
+
 // upgraded converts a member of a classic group to a member of a consumer group.
 func (g *classicGroup) upgraded(one *member, image *metadata.Image) (*stored.ConsumerMember, stored.Target, error) {
 	const cannot = "Cannot upgrade classic group %s to consumer group because "
-	s, ok := readSubscription(one.metadata(g.protocol), false)
+	// During a rebalance, the group may have no protocol yet, or one that this member does not offer (KAFKA-21467).
+	s, ok := readSubscription(one.protocols[0].Metadata, false)
 	if !ok {
 		return nil, nil, reject(ErrNotFound, cannot+"the embedded consumer protocol is malformed.", g.id)
 	}
@@ -130,6 +133,8 @@ func (c *consumerGroup) canDowngrade(gone []*stored.ConsumerMember, replaced *st
 		size <= int(c.m.o.Config().MaxSize)
 }
 
+const downgradeTrigger = "group was downgraded to the classic protocol"
+
 // downgrade converts a consumer group to a classic group and drops the departing members. The joining member, if not
 // nil, is a static classic protocol member that replaces the member with the same instance id.
 func (c *consumerGroup) downgrade(
@@ -171,9 +176,31 @@ func (c *consumerGroup) downgrade(
 		}
 		c.m.log.Info("downgrading a consumer group to a classic group", "group", c.id, "members", len(g.members))
 		if rebalance {
-			g.prepareRebalance("group was downgraded to the classic protocol")
+			g.prepareRebalance(downgradeTrigger)
 		}
 	}}
+}
+
+// missedDowngradeRebalance reports whether a loaded group still needs the rebalance that follows a downgrade. The
+// record of a downgrade omits the members that left, so no session timeout would reassign their partitions.
+func (c *classicGroup) missedDowngradeRebalance() bool {
+	if !c.downgraded {
+		return false
+	}
+	assigned := counts{}
+	for _, one := range c.members {
+		topics, _ := readAssignment(one.assignment) // the coordinator wrote it
+		for _, t := range topics {
+			assigned.add(len(t.partitions), t.topic)
+		}
+	}
+	image := c.m.o.Image()
+	for name := range c.subscribed {
+		if topic := image.Topic(name); topic != nil && assigned[name] < topic.NumPartitions() {
+			return true
+		}
+	}
+	return false
 }
 
 // adopt adds a member of a consumer group to the classic group. The member must use the classic protocol.

@@ -21,6 +21,9 @@ type modernGroup struct {
 	checked *metadata.Image
 }
 
+// Assigning is the state of a consumer or streams group whose epoch has no target assignment yet.
+const Assigning = "Assigning"
+
 func newModernGroup(m *StateMachine, id string) modernGroup {
 	// Epoch 1 counts as already assigned, so that the assignment interval starts with the first epoch that has topics.
 	return modernGroup{m: m, id: id, epoch: 1, assignmentEpoch: 1}
