@@ -20,9 +20,6 @@ var (
 	ErrAbortable = errors.New("partition is not part of the transaction")
 	// ErrNotFound means that the transactional id is unknown (TRANSACTIONAL_ID_NOT_FOUND).
 	ErrNotFound = errors.New("transactional id is unknown")
-	// ErrExhausted means that the epoch cannot be bumped and the request forbids a new producer id (UNKNOWN_SERVER_ERROR,
-	// as in Kafka).
-	ErrExhausted = errors.New("producer epochs are exhausted")
 	// ErrUnknownKey means that a record's key has an unknown version. Kafka skips such records.
 	ErrUnknownKey = errors.New("unknown record key version")
 )

@@ -8,8 +8,8 @@ import "tidemark/internal/base/memlimit"
 // If a transaction is open, Init returns ErrConcurrent together with a Write that aborts it under a bumped epoch. The
 // producer retries until the abort is complete.
 //
-// Errors: ErrInvalidRequest, ErrInvalidTimeout, ErrConcurrent, ErrFenced, ErrExhausted, or an error from
-// Options.NewProducerID. A Write that comes with an error is still appended.
+// Errors: ErrInvalidRequest, ErrInvalidTimeout, ErrConcurrent, ErrFenced, or an error from Options.NewProducerID.
+// A Write that comes with an error is still appended.
 func (m *StateMachine) Init(id string, timeoutMs int32, expected Producer, nowMs int64) (Producer, *Write, error) {
 	switch {
 	case id == "":
@@ -90,10 +90,7 @@ func isValidProducer(v Value, expected Producer) bool {
 // nextProducer bumps the epoch, or takes a new producer id when the epochs are exhausted.
 func (m *StateMachine) nextProducer(v Value, expected Producer) (Value, error) {
 	known := expected != NoProducer
-	if epochExhausted(v.Epoch) {
-		if known && expected.Epoch != v.Epoch {
-			return v, ErrExhausted
-		}
+	if epochExhausted(v.Epoch) && (!known || expected.Epoch == v.Epoch) {
 		producerID, err := m.o.NewProducerID()
 		last := int16(NoProducerEpoch)
 		if known {

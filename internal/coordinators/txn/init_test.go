@@ -22,7 +22,7 @@ func TestRestartDoesNotChangeWhoIsFenced(t *testing.T) {
 			return m.End("t", p, false, version2, 0)
 		}, nil},
 	} {
-		for _, old := range []Producer{{1000, 0}, {1000, 5}, {1000, maxEpoch - 1}} {
+		for _, old := range []Producer{{1000, 0}, {1000, 5}, {1000, maxEpoch - 2}, {1000, maxEpoch - 1}} {
 			w := shardIn(t, c.state, old)
 			bumped, write, err := c.bump(w.m, old)
 			if err != nil {
@@ -53,6 +53,15 @@ func TestCommitAfterTimeoutIsFenced(t *testing.T) {
 		w.write(w.m.Complete("t"))
 		if _, _, err := w.m.End("t", p, true, version2, 60_002); !errors.Is(err, ErrFenced) {
 			t.Errorf("%v: got %v", p, err)
+		}
+	}
+}
+
+func TestOldProducerIsFencedWhenEpochsAreExhausted(t *testing.T) {
+	for _, epoch := range []int16{maxEpoch - 1, maxEpoch} {
+		w := shardIn(t, CompleteAbort, Producer{1000, epoch})
+		if _, write, err := w.m.Init("t", 1000, Producer{1000, epoch - 1}, 0); !errors.Is(err, ErrFenced) || write != nil {
+			t.Errorf("epoch %d: got %v, %v", epoch, write, err)
 		}
 	}
 }

@@ -43,6 +43,7 @@ func (a *API) offsetCommit(c *call, request *kmsg.OffsetCommitRequest, done func
 		return
 	}
 	a.Groups.Commit(commit, func(each []error, err error) {
+		err = commitError(err)
 		i, separate := 0, len(results.response.Topics) == 0
 		for _, t := range commit.Topics {
 			out := results.topic(t.Topic, t.TopicID, separate)

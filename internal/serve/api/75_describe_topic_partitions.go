@@ -33,9 +33,6 @@ func (a *API) describeTopicPartitions(c *call, request *kmsg.DescribeTopicPartit
 			break
 		}
 	}
-	if len(names) > 0 && names[0] == "" && request.Cursor == nil {
-		return a.rejectPage(c, request, kerr.UnknownServerError) // Kafka dereferences a null cursor here
-	}
 	page.response.Topics = append(page.response.Topics, page.forbidden...)
 	return page.response
 }

@@ -90,7 +90,6 @@ var codes = []errorCode{
 	{txn.ErrInvalidState, kerr.InvalidTxnState.Code},
 	{txn.ErrAbortable, kerr.TransactionAbortable.Code},
 	{txn.ErrNotFound, kerr.TransactionalIDNotFound.Code},
-	{txn.ErrExhausted, kerr.UnknownServerError.Code},
 
 	{config.ErrInvalidConfig, kerr.InvalidConfig.Code},
 	{config.ErrInvalidRequest, kerr.InvalidRequest.Code},

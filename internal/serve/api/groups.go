@@ -1,10 +1,12 @@
 package api
 
 import (
+	"errors"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/group"
 	"tidemark/internal/security/auth"
 )
@@ -35,6 +37,14 @@ var groupCodes = []errorCode{
 	{group.ErrStaleMemberEpoch, kerr.StaleMemberEpoch.Code},
 	{group.ErrInvalidRegex, kerr.InvalidRegularExpression.Code},
 	{group.ErrInvalidTopology, kerr.StreamsInvalidTopology.Code},
+}
+
+// commitError gives a commit that does not fit in a batch its own error code. Kafka returns UNKNOWN_SERVER_ERROR.
+func commitError(err error) error {
+	if errors.Is(err, coordinator.ErrCannotWrite) {
+		return kerr.InvalidCommitOffsetSize
+	}
+	return err
 }
 
 // clientHost returns the client's address as Kafka stores it, in Java's format for an address without a host name.

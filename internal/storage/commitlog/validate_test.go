@@ -176,11 +176,11 @@ func rejectedTimes() []rejection {
 					"key=1 bytes, value=1 bytes). Producer should not set timestamp type to LogAppendTime."}},
 		}},
 		{"negative timestamp, recompressed", toGzip, at(0, nowMs, -1, -2, -3),
-			&AppendError{Reason: ErrUndecodable, Text: "Invalid negative timestamp -2"}},
+			&AppendError{Reason: ErrInvalidTimestamp, Text: "Invalid negative timestamp -2"}},
 		{"negative timestamp, decompressed", func(c *Config) { c.CompressionType = CompressionUncompressed },
-			at(record.Gzip, -5), &AppendError{Reason: ErrUndecodable, Text: "Invalid negative timestamp -5"}},
+			at(record.Gzip, -5), &AppendError{Reason: ErrInvalidTimestamp, Text: "Invalid negative timestamp -5"}},
 		{"negative timestamp, recompressed with append time", func(c *Config) { toGzip(c); appendTime(c) },
-			at(0, -2), &AppendError{Reason: ErrUndecodable, Text: "Invalid negative timestamp -2"}},
+			at(0, -2), &AppendError{Reason: ErrInvalidTimestamp, Text: "Invalid negative timestamp -2"}},
 	}
 }
 

@@ -13,8 +13,8 @@ import (
 	"tidemark/record"
 )
 
-// This file allows for the fixes that Tidemark takes from later releases of Kafka (doc/reference/kafka-fixes.md), and
-// for the changes in Kafka 4.4 that it does not follow.
+// This file allows for the fixes that Tidemark takes from later releases of Kafka (doc/reference/kafka-fixes.md), for
+// its more specific errors (doc/reference/protocol.md), and for the changes in Kafka 4.4 that it does not follow.
 
 // alignReleases removes the known differences from Kafka's and Tidemark's responses. req is Tidemark's request.
 func (w *wireTest) alignReleases(t *testing.T, req kmsg.Request, trees [2]any) {
@@ -26,11 +26,12 @@ func (w *wireTest) alignReleases(t *testing.T, req kmsg.Request, trees [2]any) {
 			kafka["ErrorCode"] = jsonNumber(kerr.ProducerFenced.Code)
 		}
 	case *kmsg.JoinGroupRequest: // Kafka 4.4 has a more specific error for a malformed subscription
-		tidemark, _ := trees[1].(map[string]any)
-		if !w.KafkaBefore("4.4") && kafka["ErrorCode"] == jsonNumber(kerr.InconsistentGroupProtocol.Code) &&
-			tidemark["ErrorCode"] == jsonNumber(kerr.UnknownServerError.Code) {
-			kafka["ErrorCode"] = tidemark["ErrorCode"]
+		if w.KafkaBefore("4.4") && kafka["ErrorCode"] == jsonNumber(kerr.UnknownServerError.Code) &&
+			len(req.Protocols) > 0 && new(kmsg.ConsumerMemberMetadata).ReadFrom(req.Protocols[0].Metadata) != nil {
+			kafka["ErrorCode"] = jsonNumber(kerr.InconsistentGroupProtocol.Code)
 		}
+	case *kmsg.ProduceRequest:
+		alignNegativeTimestamps(trees)
 	case *kmsg.StreamsGroupHeartbeatRequest: // only Kafka 4.4 asks the members for task offsets
 		if kafka != nil && !w.KafkaBefore("4.4") {
 			kafka["TaskOffsetIntervalMillis"] = jsonNumber(0)
@@ -50,6 +51,18 @@ func (w *wireTest) alignReleases(t *testing.T, req kmsg.Request, trees [2]any) {
 					delete(g, "AssignmentEpoch")
 				}
 			}
+		}
+	}
+}
+
+// alignNegativeTimestamps accepts Tidemark's specific error for a negative timestamp in a batch that is recompressed.
+func alignNegativeTimestamps(trees [2]any) {
+	kafka, tidemark := elements(trees[0], "Topics", "Partitions"), elements(trees[1], "Topics", "Partitions")
+	for i := range min(len(kafka), len(tidemark)) {
+		if kafka[i]["ErrorCode"] == jsonNumber(kerr.UnknownServerError.Code) &&
+			tidemark[i]["ErrorCode"] == jsonNumber(kerr.InvalidTimestamp.Code) {
+			kafka[i]["ErrorCode"] = tidemark[i]["ErrorCode"]
+			kafka[i]["ErrorMessage"] = tidemark[i]["ErrorMessage"]
 		}
 	}
 }

@@ -331,7 +331,7 @@ func (w *txnTest) testEmptyNames(t *testing.T) {
 	w.same(t, "empty cursor", describePartitions(10, cursor("", 0), "data"))
 	w.same(t, "negative cursor", describePartitions(10, cursor("data", -1), "data"))
 	w.same(t, "empty topic, cursor", describePartitions(10, cursor("data", 0), "", "data"))
-	w.same(t, "empty topic", describePartitions(10, nil, "", "data"))
+	w.describeWithEmptyName(t, 10, "data")
 }
 
 // TestFewSessionsAndNoDeletion compares what two settings change.
@@ -398,16 +398,7 @@ func runNoCoordinator(t *testing.T, p *pair.Pair) {
 				return ok && answer.ErrorCode == 0
 			})
 		}
-		ask := w.joinRequest(newJoin(3, "first", ""))
-		waiting := w.begin(t, ask)
-		for _, s := range w.sides {
-			s.waitFor(t, "member joins", func() bool {
-				answer, ok := s.ask(t, describeGroups(5, "first")(s)).(*kmsg.DescribeGroupsResponse)
-				return ok && answer.Groups[0].State == "PreparingRebalance"
-			})
-		}
-		w.beat(t, "a consumer joins", joins("first", "a", "t"))
-		w.end(t, "the classic member", ask, waiting)
+		w.upgradeInFirstRebalance(t, "first")
 	})
 	w.stop(t)
 }

@@ -2,8 +2,10 @@ package differential
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -151,6 +153,23 @@ func cursor(topic string, partition int32) *kmsg.DescribeTopicPartitionsRequestC
 	return &c
 }
 
+// describeWithEmptyName asks for an empty name and a topic. Only Kafka fails the whole request.
+func (w *wireTest) describeWithEmptyName(t *testing.T, limit int32, topic string) {
+	t.Helper()
+	unknown := kerr.UnknownServerError.Code
+	for i, want := range [][]int16{{unknown, unknown}, {kerr.InvalidTopicException.Code, 0}} {
+		s := w.sides[i]
+		var got []int16
+		response := s.ask(t, describePartitions(limit, nil, "", topic)(s)).(*kmsg.DescribeTopicPartitionsResponse)
+		for _, one := range response.Topics {
+			got = append(got, one.ErrorCode)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: an empty name gives the errors %v, want %v", s.Name, got, want)
+		}
+	}
+}
+
 func (w *wireTest) testDescribeTopicPartitions(t *testing.T) {
 	w.create(t, "page-a", 3)
 	w.create(t, "page-b", 2)
@@ -162,7 +181,7 @@ func (w *wireTest) testDescribeTopicPartitions(t *testing.T) {
 	}
 	w.same(t, "a topic twice", describePartitions(100, nil, "page-a", "page-a"))
 	w.same(t, "unknown and illegal names", describePartitions(100, nil, "nope", "a/b", "page-a"))
-	w.same(t, "empty name", describePartitions(100, nil, "", "page-a"))
+	w.describeWithEmptyName(t, 100, "page-a")
 	w.same(t, "empty name behind the page", describePartitions(1, cursor("page-a", 0), "", "page-a"))
 	w.same(t, "unknown names and a small page", describePartitions(1, nil, "nope", "page-a", "zzz"))
 	w.same(t, "cursor at an unknown topic", describePartitions(100, cursor("page-aa", 1), all...))

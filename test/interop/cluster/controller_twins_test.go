@@ -119,9 +119,11 @@ func TestSameDecisions(t *testing.T) {
 }
 
 // ownValues matches the random ids, offsets and ports in responses, the configs, which come in the order of a hash, and
-// the explanation of UNKNOWN_SERVER_ERROR, which only Tidemark gives.
+// the explanation of UNKNOWN_SERVER_ERROR, which only Tidemark gives. It also matches the INVALID_REPLICA_ASSIGNMENT
+// that Tidemark returns in place of that error; see doc/reference/protocol.md.
 var ownValues = regexp.MustCompile(`"(Topi[cd]ID|Configs)":\[[^\]]*\]|"(BrokerEpoch|Port|HighWatermark)":\d+|` +
-	`Expected broker epoch[^"]*|-1,"ErrorMessage":(null|"[^"]*")`)
+	`Expected broker epoch[^"]*|-1,"ErrorMessage":(null|"[^"]*")|` +
+	`39,"ErrorMessage":"Broker \d+ cannot return to the partition[^"]*"`)
 
 func (w *twin) fetchRequest() *kmsg.FetchRequest {
 	p := kmsg.NewFetchRequestTopicPartition()

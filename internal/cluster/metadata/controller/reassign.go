@@ -82,9 +82,9 @@ func (d *decider) reassign(topic string, n NewReplicas, keepFactor bool) error {
 		adding:   union(lists.Without(n.Replicas, p.Replicas), nil),
 	}
 	for _, b := range a.adding {
-		// A former replica can still be listed as eligible, and would be elected with an empty log. Kafka fails here too.
+		// A former replica can still be listed as eligible, and would be elected with an empty log.
 		if len(p.ISR) == 0 && slices.Contains(p.ELR, b) && d.isActive(b) {
-			return reject(ErrUnknownServerError, "Broker %d cannot return to the partition until it has a leader.", b)
+			return reject(ErrInvalidReplicaAssignment, "Broker %d cannot return to the partition until it has a leader.", b)
 		}
 	}
 	a.replicas = slices.Concat(n.Replicas, a.removing)

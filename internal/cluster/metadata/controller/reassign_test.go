@@ -64,6 +64,20 @@ func TestReassignments(t *testing.T) {
 	}
 }
 
+func TestEligibleFormerReplicaCannotReturnWithoutALeader(t *testing.T) {
+	k := threeBrokers(t)
+	k.create(assignedTo("t", 1))
+	change := metadata.NewPartitionChange(k.image.Topic("t").ID, 0)
+	change.Leader = metadata.NoLeader
+	change.ISR = []int32{}
+	change.EligibleLeaderReplicas = []int32{2}
+	k.apply(Decision{Records: []metadata.Record{{Version: 2, Body: change}}})
+	p, err := k.moved("t", false, 1, 2)
+	if !errors.Is(err, ErrInvalidReplicaAssignment) || !slices.Equal(p.Replicas, []int32{1}) {
+		t.Errorf("got %v, %+v", err, p)
+	}
+}
+
 func TestElectLeaders(t *testing.T) {
 	k := threeBrokers(t)
 	k.create(assignedTo("t", 1, 2))

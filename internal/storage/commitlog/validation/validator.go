@@ -260,7 +260,7 @@ func (c *Validator) records(b record.Batch) error {
 	c.irregular = it.IrregularFraming()
 	if c.rebuild != nil && negative < record.NoTimestamp && len(c.errs) == 0 {
 		// Kafka's batch builder rejects negative timestamps, although a batch stored unchanged may have them.
-		return Reject(ErrUndecodable, "Invalid negative timestamp %d", negative)
+		return Reject(ErrInvalidTimestamp, "Invalid negative timestamp %d", negative)
 	}
 	if c.partial && !inOrder && len(c.errs) == 0 {
 		// Kafka tries to rebuild such a batch and fails, because it has skipped the keys and values.
