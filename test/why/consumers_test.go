@@ -136,6 +136,13 @@ var members = []scenario{
 			}
 		}
 	}},
+	{"stuck-rebalance", `Group "billing" has been Assigning for`, both, func(w *fixture) {
+		w.create(1)
+		w.must(w.beat("a", 0, nil, "uniform"))
+		w.must(w.beat("b", 0, nil, "uniform"))
+		w.must(w.beat("b", -1, nil, "uniform"))
+		time.Sleep(either(w, 30*time.Second, time.Second)) // the next heartbeat of a is due after five seconds
+	}},
 	{"streams-not-ready", `Streams group "billing" has had no tasks`, both, func(w *fixture) {
 		w.create(1)
 		w.awaitCoordinator()

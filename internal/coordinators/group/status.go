@@ -19,6 +19,8 @@ type Status struct {
 	NotReadyReason string         `json:"Obstacle"`   // why a streams group is not ready, as of the last heartbeat
 	Members        []MemberStatus `json:"Members"`
 	Offsets        []Committed    `json:"Offsets"` // sorted by topic and partition
+	// AssignmentDelayMs is how long the group's configs allow it to be Assigning. It is 0 if unknown.
+	AssignmentDelayMs int64 `json:"AssignmentDelayMs,omitempty"`
 	// Shared lists the partitions for which the share coordinator stores this share group's position.
 	Shared []DescribedPartitions `json:"Shared,omitempty"`
 	// Pending lists the offsets in open transactions, oldest first. It is nil if unknown, as from an older release.
@@ -153,6 +155,8 @@ func (c *classicGroup) fillStatus(s *Status) {
 func (c *consumerGroup) fillStatus(s *Status) {
 	s.AssignedMs, s.Members, s.Subscribed = c.assignmentMs, c.memberStatuses(), c.counts.subscribed(c.regexes)
 	s.SinceMs = c.epochMs
+	config := c.m.o.ConsumerConfig(c.id)
+	s.AssignmentDelayMs = int64(config.AssignmentIntervalMs) + int64(config.HeartbeatIntervalMs)
 }
 
 func (c *classicGroup) memberStatuses() (all []MemberStatus) {

@@ -78,7 +78,7 @@ func (g *streamsGroup) stateName() string {
 	case g.topology == nil || g.topology.Epoch != g.validatedEpoch:
 		return NotReady
 	case g.epoch > g.assignmentEpoch:
-		return "Assigning"
+		return Assigning
 	}
 	for _, m := range g.members {
 		if !m.Reached(g.assignmentEpoch) {

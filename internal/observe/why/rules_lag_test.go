@@ -25,10 +25,20 @@ func TestGroupsThatLagByTwoHours(t *testing.T) {
 			g.Offsets[0].Earlier = group.OffsetSample{Offset: 1e6 - 300*perSecond, AtMs: now - 3e5}
 		}
 	}
+	assigning := func(forMs, delayMs int64) func(*group.Status) {
+		return func(g *group.Status) {
+			g.State = group.Assigning
+			g.SinceMs = now - forMs
+			g.AssignmentDelayMs = delayMs
+		}
+	}
 	for name, c := range map[string]struct {
 		change func(*group.Status)
 		want   string
 	}{
+		"assigning":            {assigning(20_000, 6000), ""},
+		"assigning slowly":     {assigning(2*minuteMs, 3*minuteMs), ""},
+		"stuck assigning":      {assigning(2*minuteMs, 6000), "error stuck-rebalance"},
 		"crashed":              {gone(group.Silent, 2*hourMs, 0), "warning no-members"},
 		"closed":               {gone(group.Left, 2*hourMs, 0), "note no-members"},
 		"killed every night":   {gone(group.Silent, 2*hourMs, 23*hourMs), "note no-members"},

@@ -103,6 +103,23 @@ func stuckRebalance(cs *clusterState, g *group.Status) *Finding {
 	return cs.downgradeIfOffsetsStalled(g, one)
 }
 
+// stuckAssigning finds a group whose new assignment is overdue. A client cannot tell when the state began, so it
+// relies on unstableGroup.
+func stuckAssigning(cs *clusterState, g *group.Status) *Finding {
+	waitedMs := cs.runningMs - g.SinceMs
+	if g.State != group.Assigning || cs.client != nil || !cs.lastedLongEnough(g.SinceMs) ||
+		waitedMs <= max(g.AssignmentDelayMs, missedHeartbeatsMs) {
+		return nil
+	}
+	advice := "The coordinator computes the assignment when a member sends a heartbeat: check that they are running."
+	if !slices.ContainsFunc(g.Members, func(m group.MemberStatus) bool { return len(m.Assignors) == 0 }) {
+		advice = "Only members of the classic protocol are left. Start a consumer with group.protocol=consumer, or " +
+			"restart a member once group.consumer.migration.policy is not disabled."
+	}
+	return cs.downgradeIfOffsetsStalled(g, newFinding(Error, "Group %q has been Assigning for %s, so some partitions "+
+		"may have no consumer until it gets a new assignment.", g.ID, numFmt.Span(waitedMs)).advise("%s", advice))
+}
+
 const silentMemberAdvice = "That consumer has sent no heartbeat for %s, so it has probably died. The wait ends with " +
 	"its session.timeout.ms: lower that, and close consumers before they exit."
 

@@ -30,7 +30,9 @@ func ReadGroups(fsys vfs.FS, t target.Target, settings *target.Settings, progres
 	groups, image := new(StoredGroups), settings.ClusterImage(t.LogDir)
 	cfg := group.Config{RetentionMs: settings.OffsetsRetention().Milliseconds()}
 	m := group.New(group.Options{Config: func() group.Config { return cfg },
-		Image: func() *metadata.Image { return image }}, replayHost{groups})
+		ConsumerConfig: func(string) group.ConsumerConfig { return group.ConsumerConfig{} },
+		StreamsConfig:  func(string) group.StreamsConfig { return group.StreamsConfig{} },
+		Image:          func() *metadata.Image { return image }}, replayHost{groups})
 	warn := func(text string) {
 		if groups.Corruption == "" {
 			groups.Corruption = text
