@@ -27,7 +27,10 @@ func runGroupFixes(t *testing.T, p *pair.Pair) {
 	w.startSwapped(t)
 	w.loaded(t)
 	w.run(t, "Kafka completes the upgrade", func(t *testing.T) { w.completeRebalance(t, w.sides[0], "up", 2) })
-	w.run(t, "Tidemark assigns the partitions", func(t *testing.T) { w.completeRebalance(t, w.sides[1], "mixed", 4) })
+	w.run(t, "Tidemark assigns the partitions", func(t *testing.T) {
+		// In a replay, the time that Kafka took to start passes after Tidemark's start, and can end the member's session.
+		w.LiveOnly(func() { w.completeRebalance(t, w.sides[1], "mixed", 4) })
+	})
 	w.stop(t)
 }
 
