@@ -15,6 +15,8 @@ from driver import POLL_WAIT
 CALL_TIMEOUT = 10  # seconds
 HANG_TIMEOUT = 2 * CALL_TIMEOUT  # a call that has not returned by then ignores its timeout
 LONGEST_WORK = 0.5  # seconds for a batch; without it, a fault would find all instances in the same state
+COORDINATOR_ERRORS = (ck.KafkaError.NOT_COORDINATOR, ck.KafkaError.COORDINATOR_NOT_AVAILABLE,
+                      ck.KafkaError.COORDINATOR_LOAD_IN_PROGRESS, ck.KafkaError._TRANSPORT, ck.KafkaError._WAIT_COORD)
 
 
 class HangError(Exception):
@@ -110,9 +112,19 @@ class Transformer:
 
     def rewind(self) -> None:
         if assigned := self.consumer.assignment():
-            for partition in self.consumer.committed(assigned):
+            for partition in self.committed(assigned):
                 partition.offset = max(partition.offset, 0)
                 self.consumer.seek(partition)
+
+    def committed(self, partitions: list[ck.TopicPartition]) -> list[ck.TopicPartition]:
+        """Waits for the group's coordinator, which the library leaves to its caller."""
+        while True:
+            try:
+                return self.consumer.committed(partitions)
+            except ck.KafkaException as e:
+                if e.args[0].code() not in COORDINATOR_ERRORS:
+                    raise
+                sleep(POLL_WAIT)
 
     def report(self) -> dict[str, Any]:
         if self.task.done():
