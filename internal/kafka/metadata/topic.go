@@ -54,8 +54,7 @@ type Partition struct {
 	PartitionEpoch      int32 // increases with every change
 	LeaderRecoveryState int8
 	// UncleanEpoch is the last leader epoch that began, or may have begun, with an unclean election. No record stores it,
-	// so loading a snapshot raises it to the epoch before the current one. An unclean recovery takes two epochs, one of
-	// them without a leader, so that still separates it from a single failover.
+	// so loading a snapshot raises it to the current epoch.
 	UncleanEpoch int32
 }
 
@@ -74,7 +73,7 @@ func newPartition(r *PartitionRecord) (*Partition, error) {
 		return nil, fmt.Errorf("%d directories for %d replicas", len(r.Directories), len(r.Replicas))
 	}
 	return &Partition{
-		UncleanEpoch:        r.LeaderEpoch - 1,
+		UncleanEpoch:        r.LeaderEpoch,
 		Replicas:            r.Replicas,
 		Directories:         directoriesOr(r.Directories, len(r.Replicas)),
 		ISR:                 r.ISR,

@@ -16,8 +16,8 @@ func TestUncleanEpoch(t *testing.T) {
 		recovery int8
 		want     int32
 	}{
-		{2, NoRecoveryChange, 4},
-		{NoLeader, LeaderRecovering, 4},
+		{2, NoRecoveryChange, 5},
+		{NoLeader, LeaderRecovering, 5},
 		{1, NoRecoveryChange, 8},
 		{NoLeaderChange, LeaderRecovered, 8},
 		{2, NoRecoveryChange, 8},
