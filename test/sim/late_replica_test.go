@@ -73,11 +73,8 @@ func (l lateReplica) begin(t *testing.T, c *cluster.Cluster, configs ...string) 
 	c.Heal()
 	for _, n := range others {
 		n.Settings["tidemark.admin.listener"] = localAdminAddr
-		n.Launch(t)
 	}
-	for _, n := range others {
-		n.AwaitReady(t)
-	}
+	o.startStopped(others...)
 	time.Sleep(c.SessionTimeout)
 	return o
 }
@@ -147,4 +144,53 @@ func TestLateReplica(t *testing.T) {
 			t.Run(layout+"/"+name, func(t *testing.T) { runEach(t, options, late.scenarios()) })
 		}
 	}
+}
+
+// The complete replica is shut down, for example by its UPS, before the controller has fenced the two dead ones.
+func TestLateReplicaThatWasShutDown(t *testing.T) {
+	options := outageOptions()
+	options.Combined = nil
+	options.Controllers = 1
+	options.Brokers = cluster.AllGo
+	shutDown := func(id int32) scenarioFunc {
+		return func(t *testing.T, c *cluster.Cluster) {
+			o := newOutage(t, c)
+			others := slices.DeleteFunc(slices.Clone(c.Brokers), func(n *cluster.Node) bool { return n.ID == id })
+			o.write(10)
+			loseTails := []func(){o.snapshot(others[0].ID), o.snapshot(others[1].ID)}
+			o.write(10)
+			for i, n := range others {
+				n.Kill(t)
+				reboot(t, n)
+				loseTails[i]()
+			}
+			time.Sleep(c.SessionTimeout * 2 / 3)
+			c.Broker(id).Stop(t)
+			o.startStopped(others...)
+			o.wantNoLeader()
+			o.wantRecords(20)
+		}
+	}
+	runEach(t, options, scenarios{"leader": shutDown(3), "follower": shutDown(1)})
+}
+
+// The complete replica is on a controller's node, which refuses connections and is therefore fenced first.
+func TestLateReplicaBesideBrokerOnlyNodes(t *testing.T) {
+	options := outageOptions()
+	options.Brokers = []cluster.Program{cluster.Go, cluster.Go}
+	runEach(t, options, scenarios{"it returns": func(t *testing.T, c *cluster.Cluster) {
+		o := outage{c, t}
+		c.AwaitVoters(t)
+		c.CreateTopic(t, outageTopic, map[string]string{"min.insync.replicas": "2"}, []int32{3, 4, 5})
+		o.write(10)
+		loseTails := []func(){o.snapshot(4), o.snapshot(5)}
+		o.write(10)
+		o.killAll()
+		for _, lose := range loseTails {
+			lose()
+		}
+		o.startStopped(c.Broker(1), c.Broker(2), c.Broker(4), c.Broker(5))
+		o.wantNoLeader()
+		o.wantRecords(20)
+	}})
 }

@@ -70,7 +70,10 @@ func (o outage) killAll() {
 // startWithout starts all nodes but one, whose packets are dropped.
 func (o outage) startWithout(id int32) {
 	o.Isolate(o.Broker(id))
-	nodes := slices.DeleteFunc(o.Nodes(), func(n *cluster.Node) bool { return n.ID == id })
+	o.startStopped(slices.DeleteFunc(o.Nodes(), func(n *cluster.Node) bool { return n.ID == id })...)
+}
+
+func (o outage) startStopped(nodes ...*cluster.Node) {
 	for _, n := range nodes {
 		n.Launch(o.t)
 	}

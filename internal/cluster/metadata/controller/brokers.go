@@ -163,8 +163,9 @@ type BrokerHeartbeat struct {
 	WantOffset      bool // asks for HeartbeatReply.MetadataOffset
 
 	// The active controller of a multi-node cluster fills these in from its broker sessions.
-	Leaving   bool // an earlier heartbeat began a controlled shutdown
-	OthersLag bool // some active broker has not yet applied the resulting leader changes
+	Leaving   bool    // an earlier heartbeat began a controlled shutdown
+	OthersLag bool    // some active broker has not yet applied the resulting leader changes
+	Late      []int32 // see FenceBroker
 }
 
 // HeartbeatReply is the state a broker is in after its heartbeat.
@@ -184,6 +185,7 @@ func (c BrokerHeartbeat) decide(d *decider) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	d.late = c.Late
 	reply := c.nextState(d, b)
 	reply.IsCaughtUp = c.CurrentOffset >= b.Epoch
 	if metadata.SupportsDirectories(d.level) {

@@ -144,7 +144,7 @@ type decider struct {
 	upgradeKRaft bool
 	// returned holds the log directories that the command brings back online. The image does not list them yet.
 	returned []kafka.UUID
-	// late is FenceBroker.Late.
+	// late is the field Late of the command that takes a broker out of service.
 	late []int32
 }
 

@@ -242,7 +242,7 @@ func (d *decider) updateLeadersAndISRs(remove, candidate, stopped int32, affecte
 			}
 			c := partitionChange{topic: t, id: id, partition: p, acceptable: acceptable}
 			c.isr = lists.Without(p.ISR, []int32{remove, stopped})
-			if len(d.late) > 0 && d.elrEnabled() {
+			if remove != metadata.NoLeader && len(d.late) > 0 && d.elrEnabled() {
 				d.removeLateFollowers(&c)
 			}
 			if stopped != metadata.NoLeader {
