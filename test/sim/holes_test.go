@@ -28,6 +28,10 @@ func TestLongestLogLeadsAndFillsItsHoles(t *testing.T) {
 			loseSegments(t, n, from, to)
 		}
 	}
+	killAndZero := func(t *testing.T, n *cluster.Node) {
+		n.Kill(t)
+		zeroSecondSector(t, n)
+	}
 	runEach(t, cluster.Options{Brokers: cluster.AllGo}, scenarios{
 		"hole against a stale log": againstStaleLog(segmentPerBatch, remove(1, 2)),
 		"first segments":           againstStaleLog(segmentPerBatch, remove(0, 2)),
@@ -36,10 +40,12 @@ func TestLongestLogLeadsAndFillsItsHoles(t *testing.T) {
 			remove(1, 2)(t, n)
 			n.FailReads(t, n.SegmentFiles("t", 0)[0], 100, 1)
 		}),
-		"zeroed sector and kill": againstStaleLog(nil, func(t *testing.T, n *cluster.Node) {
-			n.Kill(t)
-			zeroSecondSector(t, n)
-		}),
+		"zeroed sector and kill": againstStaleLog(map[string]string{"flush.messages": "1"}, killAndZero),
+		// Without a sync, the sector is a torn write. The log is truncated there, so the stale one is longer.
+		"torn write": func(t *testing.T, c *cluster.Cluster) {
+			loseBesideStaleLog(t, c, nil, killAndZero)
+			wantRecordsOnBoth(t, c, 500)
+		},
 		"zeroed sector and power loss": againstStaleLog(map[string]string{"flush.messages": "1"},
 			func(t *testing.T, n *cluster.Node) {
 				n.PowerOff(t, rand.New(rand.NewPCG(1, 1)))
@@ -97,18 +103,25 @@ func wantTableOnBoth(t *testing.T, c *cluster.Cluster, want map[string]string) {
 	})
 }
 
-// againstStaleLog lets broker 1 lose some of the first 500 records, which are all that broker 2 has.
+// againstStaleLog expects the two replicas to complete each other.
 func againstStaleLog(configs map[string]string, lose func(*testing.T, *cluster.Node)) scenarioFunc {
 	return func(t *testing.T, c *cluster.Cluster) {
-		c.CreateTopic(t, "t", configs, []int32{1, 2})
-		fillBatches(t, c, 5)
-		c.Broker(2).Stop(t)
-		fillBatches(t, c, 5)
-		time.Sleep(10 * time.Second) // for the checkpoint of the high watermark
-		lose(t, c.Broker(1))
-		c.EndFaults(t)
+		loseBesideStaleLog(t, c, configs, lose)
 		wantRecordsOnBoth(t, c, 1000)
 	}
+}
+
+// loseBesideStaleLog lets broker 1 lose some of the first 500 of its 1,000 records. Broker 2 has only those 500.
+func loseBesideStaleLog(t *testing.T, c *cluster.Cluster, configs map[string]string,
+	lose func(*testing.T, *cluster.Node),
+) {
+	c.CreateTopic(t, "t", configs, []int32{1, 2})
+	fillBatches(t, c, 5)
+	c.Broker(2).Stop(t)
+	fillBatches(t, c, 5)
+	time.Sleep(10 * time.Second) // for the checkpoint of the high watermark
+	lose(t, c.Broker(1))
+	c.EndFaults(t)
 }
 
 // fillKeys creates topic "t" with one segment for each of eight keys.
