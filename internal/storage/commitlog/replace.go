@@ -145,8 +145,8 @@ func (l *Log) unlist(e logview.Edit) error {
 	return nil
 }
 
-// outdatedBy returns the old segments whose entries in the manifest may be wrong after an edit. A repair usually restores
-// the listed size. That entry stays, so that it still proves a loss after a crash in the middle of the repair.
+// outdatedBy returns the old segments whose entries in the manifest may be wrong after an edit. A repair usually
+// restores the listed size. That entry stays, so that it still proves a loss after a crash during the repair.
 func (l *Log) outdatedBy(e logview.Edit) []*segment.Segment {
 	if e.Compaction {
 		return e.Old
