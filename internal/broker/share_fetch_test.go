@@ -136,9 +136,11 @@ func TestShareFetchesAreServedInOrder(t *testing.T) {
 			members = append(members, q.member(fmt.Sprint("m", i)).send())
 			q.waitFor(sharefetch.Stats{Sessions: i + 1, Partitions: 1, Waiting: i + 1})
 		}
-		members[0].send(withoutWait) // a newer request ends the wait of the older one
+		reconnected := q.member(members[0].id)
+		reconnected.epoch = members[0].epoch
+		reconnected.send(withoutWait) // a newer request of the session ends the wait of the older one
 		members[0].expect()
-		members[0].expect()
+		reconnected.expect()
 		brokertest.ProduceValues(t, q.client, "a", 0, 1)
 		members[1].expect("0#1")
 		members[1].send(judging(0, share.Release)).expect()
@@ -150,7 +152,7 @@ func TestShareFetchesAreServedInOrder(t *testing.T) {
 			"share_waiting_fetches": 0,
 			"share_acquired_total":  3, `share_acknowledgements_total{type="accept"}`: 1,
 			`share_acknowledgements_total{type="release"}`: 1, "bytes_out_total": brokertest.Positive})
-		for _, m := range members {
+		for _, m := range append(members, reconnected) {
 			_ = m.conn.Close()
 		}
 		q.waitFor(sharefetch.Stats{})

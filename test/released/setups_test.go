@@ -112,6 +112,7 @@ func TestRootUsesReservedBlocks(t *testing.T) {
 	}
 }
 
+// Without fsync, the missing node may have the only copy of some records, so the election needs a request.
 func TestTwoOfThreeKilledNodesAcceptWrites(t *testing.T) {
 	t.Parallel()
 	const topic = "survivor"
@@ -126,6 +127,9 @@ func TestTwoOfThreeKilledNodesAcceptWrites(t *testing.T) {
 	c.Broker(1).Launch(t)
 	c.Broker(2).Start(t)
 	c.Broker(1).AwaitReady(t)
+	c.WaitFor(t, topic, "the fencing of all former leaders", func(p cluster.Partition) bool { return p.Leader < 0 })
+	c.MustTidemark(t, "kafka-leader-election", "--bootstrap-server", c.Broker(1).Addr, "--election-type", "unclean",
+		"--all-topic-partitions")
 	c.WaitFor(t, topic, "a leader", func(p cluster.Partition) bool { return p.Leader >= 0 && len(p.ISR) == 2 })
 	c.FillTopic(t, topic, 10, 10)
 	c.Broker(1).WantPrinted(t, topic+":0:20 "+topic+":1:20", "kafka-get-offsets", "--topic", topic)

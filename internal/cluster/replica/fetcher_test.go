@@ -98,10 +98,10 @@ func TestFetchRequestNamesEachTopicAndTheLimits(t *testing.T) {
 func TestRecordOfAnEpochThatTheLeaderLacksIsReplaced(t *testing.T) {
 	w := newTestCluster(t, 0)
 	w.leader().write(1)
-	w.elect(1, 0, 1, 2)
+	w.electCleanly(1)
 	w.publish()
 	w.leader().write(1)
-	w.elect(0, 0, 1, 2)
+	w.electCleanly(0)
 	w.expectEqual()
 	if n := w.nodes[1]; n.cutFiles() > 0 || n.Replication.UncleanTruncations.Load() > 0 {
 		t.Error("the truncation at the high watermark counts as a loss of committed records")

@@ -167,6 +167,17 @@ func (w *testCluster) elect(id int32, isr ...int32) {
 	w.setISR(isr...)
 }
 
+// electCleanly publishes a change of the leader. elect publishes the whole partition instead, as a snapshot does, so a
+// follower has to assume that the election was unclean.
+func (w *testCluster) electCleanly(id int32) {
+	w.partition.Leader = id
+	w.partition.LeaderEpoch++
+	w.partition.PartitionEpoch++
+	change := metadata.NewPartitionChange(w.partition.TopicID, w.partition.PartitionID)
+	change.Leader = id
+	w.records = append(w.records, change)
+}
+
 // fence takes a broker out of the ISR. The last member gets a new leader epoch instead.
 func (w *testCluster) fence(id int32) {
 	rest := slices.DeleteFunc(slices.Clone(w.partition.ISR), func(member int32) bool { return member == id })
