@@ -16,13 +16,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/base/await"
 )
 
 // Metrics collects client metrics under the names that Kafka's clients use. It implements the hooks of package kgo.
 type Metrics struct {
 	kind, clientID string // kind is "producer", "consumer" or "consumer-share"
 	start          time.Time
-	batchCounted   chan struct{}
+	batchCounted   await.Signal
 
 	mu                                     sync.Mutex
 	connected, created, closed             int64
@@ -55,7 +56,7 @@ func (a *avgMax) max() float64 {
 // NewMetrics returns the metrics for one client. The caller must register them as a hook. kind is the prefix of the
 // metric group names: "producer", "consumer" or "consumer-share".
 func NewMetrics(kind, clientID string, now time.Time) *Metrics {
-	return &Metrics{kind: kind, clientID: clientID, start: now, batchCounted: make(chan struct{}, 1)}
+	return &Metrics{kind: kind, clientID: clientID, start: now, batchCounted: await.NewSignal()}
 }
 
 // OnBrokerConnect implements kgo.HookBrokerConnect.
@@ -94,10 +95,7 @@ func (m *Metrics) OnProduceBatchWritten(_ kgo.BrokerMetadata, _ string, _ int32,
 		m.largestBatch = max(m.largestBatch, int64(b.CompressedBytes))
 		m.perRequest.add(float64(b.NumRecords))
 	})
-	select {
-	case m.batchCounted <- struct{}{}:
-	default:
-	}
+	m.batchCounted.Raise()
 }
 
 // WaitForRecords waits until the metrics include a number of acknowledged records. The client reports a batch from a
