@@ -23,12 +23,16 @@ import (
 // Version is the version of Kafka that Tidemark is compared with.
 const Version = "4.3.2"
 
-// Before reports whether a version is older than a release, such as "3.9".
+// Before reports whether a version is older than a release, such as "3.9" or "4.3.2".
 func Before(version, release string) bool {
-	var v, r [2]int
-	_, _ = fmt.Sscanf(version, "%d.%d", &v[0], &v[1])
-	_, _ = fmt.Sscanf(release, "%d.%d", &r[0], &r[1])
-	return slices.Compare(v[:], r[:]) < 0
+	return slices.Compare(versionNumbers(version), versionNumbers(release)) < 0
+}
+
+// versionNumbers returns the major, minor and patch numbers of a version. Those that are missing count as 0.
+func versionNumbers(version string) []int {
+	numbers := make([]int, 3)
+	_, _ = fmt.Sscanf(version, "%d.%d.%d", &numbers[0], &numbers[1], &numbers[2])
+	return numbers
 }
 
 // CacheEnv is the environment variable that names the cache directory.

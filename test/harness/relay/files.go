@@ -196,7 +196,9 @@ func (rl *Relay) dump(l Leg) {
 
 // leavesMetadataUntrimmed reports whether the indexes of the metadata log keep their preallocated size after a clean
 // shutdown. Since 4.3.2, Kafka trims only those of the other partitions.
-func (rl *Relay) leavesMetadataUntrimmed(l Leg) bool { return l.Kafka && rl.Kafka.Version >= "4.3.2" }
+func (rl *Relay) leavesMetadataUntrimmed(l Leg) bool {
+	return l.Kafka && !oracle.Before(rl.Kafka.Version, "4.3.2")
+}
 
 // decoder returns the kafka-dump-log option for a partition directory.
 func decoder(folder string) string {
