@@ -8,21 +8,15 @@ import (
 	"tidemark/test/harness/proc"
 )
 
-// appDependency takes a module as it is, Connect included.
-const appDependency = `<dependency><groupId>%s</groupId><artifactId>%s</artifactId><version>%s</version>
-<classifier>%s</classifier></dependency>
-`
-
 // App starts a main class of Kafka Streams or Kafka Connect, or a source file that uses them: then main is the path of
 // a .java file. Their jars are fetched when the cache has none. The process ends with the test.
 func (k *Kafka) App(t testing.TB, name, main string, args ...string) *proc.Process {
 	t.Helper()
 	libs := filepath.Join(filepath.Dir(k.libs), "apps")
 	err := produceOnce(libs, func(dir string) error {
-		return copyJars([]string{"org.apache.kafka:kafka-streams:" + k.Version,
+		return copyJars(dir, []string{"org.apache.kafka:kafka-streams:" + k.Version,
 			"org.apache.kafka:connect-runtime:" + k.Version, "org.apache.kafka:connect-file:" + k.Version,
-			"org.apache.logging.log4j:log4j-slf4j-impl:2.25.1", "org.apache.logging.log4j:log4j-core:2.25.1"},
-			appDependency, dir)
+			"org.apache.logging.log4j:log4j-slf4j-impl:2.25.1", "org.apache.logging.log4j:log4j-core:2.25.1"})
 	})
 	if err != nil {
 		t.Fatalf("NOT TESTED WITH APPLICATIONS OF KAFKA %s: %v", k.Version, err)
@@ -43,7 +37,7 @@ func (k *Kafka) RunWithKafka08(t testing.TB, source string, args ...string) proc
 	t.Helper()
 	libs := filepath.Join(filepath.Dir(k.libs), "clients-0.8.2.2")
 	err := produceOnce(libs, func(dir string) error {
-		return copyJars([]string{"org.apache.kafka:kafka_2.11:0.8.2.2"}, appDependency, dir)
+		return copyJars(dir, []string{"org.apache.kafka:kafka_2.11:0.8.2.2"})
 	})
 	if err != nil {
 		t.Fatalf("NOT TESTED WITH THE CLIENTS OF KAFKA 0.8: %v", err)

@@ -16,15 +16,17 @@ const pom = `<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.
 <dependencies>%s</dependencies></project>
 `
 
-// dependency leaves Connect out: no tool here needs it, and some versions of it were never published.
 const dependency = `<dependency><groupId>%s</groupId><artifactId>%s</artifactId><version>%s</version>
-<classifier>%s</classifier><exclusions>
-<exclusion><groupId>org.apache.kafka</groupId><artifactId>connect-api</artifactId></exclusion>
-<exclusion><groupId>org.apache.kafka</groupId><artifactId>connect-json</artifactId></exclusion>
-<exclusion><groupId>org.apache.kafka</groupId><artifactId>connect-runtime</artifactId></exclusion>
-<exclusion><groupId>org.apache.kafka</groupId><artifactId>connect-transforms</artifactId></exclusion>
-</exclusions></dependency>
+<classifier>%s</classifier><exclusions>%s</exclusions></dependency>
 `
+
+const exclusion = `<exclusion><groupId>%s</groupId><artifactId>%s</artifactId></exclusion>`
+
+// connectModules are not needed by the broker or any tool, and some versions of them were never published.
+var connectModules = []string{"org.apache.kafka:connect-api", "org.apache.kafka:connect-json",
+	"org.apache.kafka:connect-runtime", "org.apache.kafka:connect-transforms"}
+
+const allKafkaModules = "org.apache.kafka:*"
 
 // unavailable lists the modules of [Version] that not every Maven mirror has, as "artifact:classifier". They come from
 // previousVersion, and run on the other jars of Version.
@@ -32,13 +34,6 @@ var unavailable = []string{"kafka-shell:", "connect-file:", "connect-mirror:test
 	"kafka-clients-integration-tests:test", "kafka-streams-integration-tests:test"}
 
 const previousVersion = "4.3.1"
-
-// substitute takes a module without the other modules of its release.
-const substitute = `<dependency><groupId>%s</groupId><artifactId>%s</artifactId><version>%s</version>
-<classifier>%s</classifier><exclusions>
-<exclusion><groupId>org.apache.kafka</groupId><artifactId>*</artifactId></exclusion>
-</exclusions></dependency>
-`
 
 func fetch(version, dir string, more ...string) error {
 	if _, err := exec.LookPath("mvn"); err != nil {
@@ -51,20 +46,31 @@ func fetch(version, dir string, more ...string) error {
 		modules = append(modules, "org.apache.logging.log4j:log4j-slf4j-impl:2.25.1",
 			"org.apache.logging.log4j:log4j-core:2.25.1")
 	}
-	return copyJars(append(modules, more...), dependency, dir)
+	return copyJars(dir, append(modules, more...), connectModules...)
 }
 
-// copyJars fetches modules, "group:artifact:version[:classifier]", and what they need, into dir.
-func copyJars(modules []string, form, dir string) error {
+// dependencyOf returns the element of a POM for a module, without the excluded modules among its own dependencies.
+func dependencyOf(module string, excluded []string) string {
+	part := strings.Split(module+":", ":")
+	group, artifact, version, classifier := part[0], part[1], part[2], part[3]
+	if version == Version && slices.Contains(unavailable, artifact+":"+classifier) {
+		version = previousVersion
+		excluded = []string{allKafkaModules}
+	}
+	var exclusions strings.Builder
+	for _, name := range excluded {
+		excludedGroup, excludedArtifact, _ := strings.Cut(name, ":")
+		fmt.Fprintf(&exclusions, exclusion, excludedGroup, excludedArtifact)
+	}
+	return fmt.Sprintf(dependency, group, artifact, version, classifier, exclusions.String())
+}
+
+// copyJars fetches modules, given as "group:artifact:version[:classifier]", and their dependencies into dir. It leaves
+// out the dependencies that match an excluded "group:artifact".
+func copyJars(dir string, modules []string, excluded ...string) error {
 	var dependencies strings.Builder
-	for _, m := range modules {
-		part := strings.Split(m+":", ":")
-		group, artifact, version, classifier := part[0], part[1], part[2], part[3]
-		if version == Version && slices.Contains(unavailable, artifact+":"+classifier) {
-			fmt.Fprintf(&dependencies, substitute, group, artifact, previousVersion, classifier)
-		} else {
-			fmt.Fprintf(&dependencies, form, group, artifact, version, classifier)
-		}
+	for _, module := range modules {
+		dependencies.WriteString(dependencyOf(module, excluded))
 	}
 	project, err := os.MkdirTemp("", "tidemark-oracle")
 	if err != nil {

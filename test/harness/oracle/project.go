@@ -18,7 +18,7 @@ func (k *Kafka) BuildProject(t testing.TB, sourceDir string, modules []string) (
 	sum := sha256.New()
 	sum.Write([]byte(strings.Join(modules, " ")))
 	libs := filepath.Join(filepath.Dir(k.libs), fmt.Sprintf("jars-%.6x", sum.Sum(nil)))
-	if err := produceOnce(libs, func(dir string) error { return copyJars(modules, appDependency, dir) }); err != nil {
+	if err := produceOnce(libs, func(dir string) error { return copyJars(dir, modules) }); err != nil {
 		t.Fatalf("download the jars for %s: %v", sourceDir, err)
 	}
 	jars = filepath.Join(libs, "*")

@@ -20,27 +20,14 @@ var pluginSource []byte
 //go:embed runner/CountingStorage.java
 var countingSource []byte
 
-// pluginDependency leaves out what a plug-in must share with the server, whose loader would prefer the plug-in's copy.
-const pluginDependency = `<dependency><groupId>%s</groupId><artifactId>%s</artifactId><version>%s</version>
-<classifier>%s</classifier><exclusions>
-<exclusion><groupId>org.apache.kafka</groupId><artifactId>*</artifactId></exclusion>
-<exclusion><groupId>org.slf4j</groupId><artifactId>*</artifactId></exclusion>
-</exclusions></dependency>
-`
-
-// storageDependency takes a module's test classes alone: the server has all that they need.
-const storageDependency = `<dependency><groupId>%s</groupId><artifactId>%s</artifactId><version>%s</version>
-<classifier>%s</classifier><exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion>
-</exclusions></dependency>
-`
-
 // TieredStorage returns the settings of a node that keeps remote segments in dir, using the storage plug-in of Kafka's
 // own tests. Segments are uploaded and deleted within a second.
 func (k *Kafka) TieredStorage(t testing.TB, dir string) map[string]string {
 	t.Helper()
 	libs := filepath.Join(filepath.Dir(k.libs), "tiered")
 	err := produceOnce(libs, func(to string) error {
-		return copyJars([]string{"org.apache.kafka:kafka-storage:" + k.Version + ":test"}, storageDependency, to)
+		// The server has all the dependencies of the test classes.
+		return copyJars(to, []string{"org.apache.kafka:kafka-storage:" + k.Version + ":test"}, "*:*")
 	})
 	if err != nil {
 		t.Fatalf("NOT TESTED WITH TIERED STORAGE OF KAFKA %s: %v", k.Version, err)
@@ -85,8 +72,9 @@ func (k *Kafka) aivenLibs(t testing.TB) string {
 	libs := filepath.Join(filepath.Dir(k.libs), "aiven-"+aivenVersion)
 	err := produceOnce(libs, func(to string) error {
 		const module = "io.aiven:tiered-storage-for-apache-kafka-"
-		return copyJars([]string{module + "core:" + aivenVersion, module + "storage-filesystem:" + aivenVersion},
-			pluginDependency, to)
+		// The plug-in must share these modules with the server, whose class loader would prefer the plug-in's copy.
+		return copyJars(to, []string{module + "core:" + aivenVersion, module + "storage-filesystem:" + aivenVersion},
+			allKafkaModules, "org.slf4j:*")
 	})
 	if err != nil {
 		t.Fatalf("NOT TESTED WITH AIVEN'S PLUG-IN: %v", err)
