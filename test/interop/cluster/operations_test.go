@@ -122,7 +122,7 @@ func growAndShrink(t *testing.T, program cluster.Program) {
 	}
 }
 
-// Kafka 3.7 has no cordons and ignores default throttle rates. Kafka 4.4 assigns nothing to a cordoned broker.
+// Kafka 3.7 has no cordons and ignores default throttle rates. Since 4.3.2, Kafka assigns nothing to a cordoned broker.
 func TestDecommissionOnOtherReleases(t *testing.T) {
 	t.Parallel()
 	for version, cordon := range map[string]string{"3.7.0": "", "4.4.0": "2:cordoned.log.dirs=*"} {
