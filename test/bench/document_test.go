@@ -71,14 +71,13 @@ func openDocument() (d *document, err error) {
 	return shared, err
 }
 
-func (d *document) addPoint(c *curve, p point) error {
+func (d *document) addPoint(c *curve, p point) {
 	i := slices.IndexFunc(d.Growth, func(g growth) bool { return g.Name == c.name })
 	if i < 0 {
 		i = len(d.Growth)
 		d.Growth = append(d.Growth, growth{Name: c.name, Figure: c.figure, Unit: c.unit})
 	}
 	d.Growth[i].Points = append(d.Growth[i].Points, p)
-	return d.write(figuresFile)
 }
 
 // means returns the mean of a figure for Kafka and for Tidemark.

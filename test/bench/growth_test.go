@@ -71,6 +71,9 @@ func BenchmarkGrowth(b *testing.B) {
 			b.Errorf("%s: %v", inactiveCurve, err)
 		}
 	}
+	if s.succeeded() {
+		s.check(s.doc.write(figuresFile))
+	}
 	s.publish("growth", s.doc.growthTables())
 }
 

@@ -18,7 +18,7 @@ import (
 
 var (
 	rowsFlag  = flag.String("rows", "", "regular `expression` of the rows of the lookups that run; none: all")
-	sizesFlag = flag.String("sizes", "100,1024", "`MiB` in the logs of lookups and scans, separated by commas")
+	sizesFlag = flag.String("sizes", "1024", "`MiB` in the logs of lookups and scans, separated by commas")
 )
 
 const (

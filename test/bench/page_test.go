@@ -52,14 +52,20 @@ func median(values []float64) float64 {
 	return (sorted[(n-1)/2] + sorted[n/2]) / 2
 }
 
-// publish prints a table and, with -out, writes it into its block of the page. It does nothing for an empty table.
+// publish prints a table and, with -out, writes it into its block of the page, unless the benchmark has failed. It does
+// nothing for an empty table.
 func (s *session) publish(block, table string) {
 	if table == "" {
 		return
 	}
 	fmt.Print("\n", table)
-	s.updatePage(s.doc.Run, block, table)
+	if s.succeeded() {
+		s.updatePage(s.doc.Run, block, table)
+	}
 }
+
+// succeeded reports whether the benchmark has neither failed nor been interrupted so far.
+func (s *session) succeeded() bool { return !s.b.Failed() && s.ctx.Err() == nil }
 
 // updatePage writes a block, and the README's copies of its figures. It does nothing without -out.
 func (s *session) updatePage(run benchpage.Run, block, text string) {

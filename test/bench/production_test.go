@@ -43,6 +43,10 @@ var perfLoads = []perfLoad{
 	{"light", 100, 30, singleRecords},
 }
 
+// clientWarmUpRounds are not counted. Until the clients' code is compiled, they send less, so the brokers need more CPU
+// per record.
+const clientWarmUpRounds = 3
+
 // production is a run of the production benchmark.
 type production struct {
 	*session
@@ -78,7 +82,7 @@ func BenchmarkProduction(b *testing.B) {
 	}
 	p.isolate("Tidemark", func() {
 		c := startSecured(p.b, p.tools, cluster.Go, "")
-		for range 1 + r.Counted { // the first round warms up the clients
+		for range clientWarmUpRounds + r.Counted {
 			p.runRound(c, r.Tidemark)
 		}
 	})
@@ -94,11 +98,15 @@ func (p *production) runBesideBaseline() {
 	r := p.results.Cluster
 	baseline := startSecured(p.b, p.tools, cluster.Go, *baselineFlag)
 	current := startSecured(p.b, p.tools, cluster.Go, "")
-	for range 1 + r.Counted {
+	clusters := []*securedCluster{baseline, current}
+	results := map[*securedCluster]series{baseline: r.Kafka, current: r.Tidemark}
+	for range clientWarmUpRounds + r.Counted {
 		for _, l := range p.loads {
-			p.runLoad(baseline, l, r.Kafka)
-			p.runLoad(current, l, r.Tidemark)
+			for _, c := range clusters {
+				p.runLoad(c, l, results[c])
+			}
 		}
+		slices.Reverse(clusters)
 	}
 }
 

@@ -78,7 +78,7 @@ func BenchmarkRemote(b *testing.B) {
 		s.say("%s", p.name)
 		dir := filepath.Join(parent, fmt.Sprint(s.step))
 		s.check(os.Mkdir(dir, 0o755))
-		s.publish(strings.ReplaceAll(p.name, " ", "-"), p.measure(dir))
+		s.isolate(p.name, func() { s.publish(strings.ReplaceAll(p.name, " ", "-"), p.measure(dir)) })
 		s.check(os.RemoveAll(dir))
 		s.done += p.takes
 	}

@@ -51,7 +51,7 @@ var interrupt = sync.OnceValue(func() context.Context {
 	return ctx
 })
 
-// newSession begins a run, which an interrupt ends in good order: what was measured before is written.
+// newSession begins a run, which an interrupt ends in good order.
 func newSession(b *testing.B) *session {
 	if interrupt().Err() != nil {
 		b.Fatal("interrupted")
@@ -67,7 +67,7 @@ func newSession(b *testing.B) *session {
 // end fails a session that was interrupted.
 func (s *session) end() {
 	if s.ctx.Err() != nil {
-		s.b.Error("interrupted; what was measured before is written")
+		s.b.Error("interrupted")
 	}
 }
 
@@ -254,7 +254,7 @@ func (s *session) skip(trials []trial, err error) {
 // note keeps what a trial was found to be.
 func (s *session) note(t trial, p point) {
 	p.Size = t.size
-	s.check(s.doc.addPoint(t.curve, p))
+	s.doc.addPoint(t.curve, p)
 }
 
 // trial measures one case: each broker gets its data and its time to warm up, and then they are measured in turn, the

@@ -101,7 +101,7 @@ func (s *slowRun) sample(name string, n int, measure func(i int) figures) {
 
 // complete reports whether the run has measured everything at full size.
 func (s *slowRun) complete() bool {
-	return !s.b.Failed() && *casesFlag == "" && *shrinkFlag == 1 && !*aloneFlag
+	return s.succeeded() && *casesFlag == "" && *shrinkFlag == 1 && !*aloneFlag
 }
 
 // report prints a table. Only a complete run updates the page.

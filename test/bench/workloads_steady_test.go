@@ -157,7 +157,7 @@ func (h *headline) olderData(size, batchBytes int) experiment {
 func (h *headline) reread(d data, ends []int64, compacted bool) experiment {
 	old := time.Now().Add(3 * time.Second) // Tidemark does not verify the appends of the last two seconds
 	return h.steady(func(ctx context.Context, r *rig, m *meter) error {
-		if r == h.tidemark() {
+		if r.name != kafkaColumn {
 			pause(ctx, time.Until(old))
 		}
 		return r.each(ctx, m, 1, func(ctx context.Context, _ int, w *wire) (err error) {

@@ -121,7 +121,7 @@ func TestOverload(t *testing.T) {
 		})
 	}
 	fmt.Print("\n", results.tables())
-	if *pageFlag {
+	if *pageFlag && !t.Failed() {
 		results.writePage(t)
 	}
 }

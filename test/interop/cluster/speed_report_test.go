@@ -41,7 +41,7 @@ func ratioCell(own, theirs float64) string {
 // of the page.
 func publish(b *testing.B, block, name, tables string) {
 	fmt.Print(tables)
-	if !*speedPage || tables == "" {
+	if !*speedPage || tables == "" || b.Failed() {
 		return
 	}
 	run, err := benchpage.ThisRun("make bench-page ONLY="+name, "")
