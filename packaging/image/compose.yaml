@@ -6,6 +6,7 @@ services:
   kafka1:
     image: tidemark
     restart: unless-stopped
+    stop_grace_period: 1m
     ports: ["127.0.0.1:9092:9092"]
     volumes: ["kafka1:/var/lib/kafka/data"]
     healthcheck: {test: "wget -qO- http://localhost:9464/ready", interval: 5s, start_period: 1m}
@@ -19,6 +20,7 @@ services:
   kafka2:
     image: tidemark
     restart: unless-stopped
+    stop_grace_period: 1m
     ports: ["127.0.0.1:9192:9192"]
     volumes: ["kafka2:/var/lib/kafka/data"]
     healthcheck: {test: "wget -qO- http://localhost:9464/ready", interval: 5s, start_period: 1m}
@@ -32,6 +34,7 @@ services:
   kafka3:
     image: tidemark
     restart: unless-stopped
+    stop_grace_period: 1m
     ports: ["127.0.0.1:9292:9292"]
     volumes: ["kafka3:/var/lib/kafka/data"]
     healthcheck: {test: "wget -qO- http://localhost:9464/ready", interval: 5s, start_period: 1m}

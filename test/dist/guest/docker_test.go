@@ -82,14 +82,15 @@ func (d docker) hardReset(t *testing.T) {
 	l.verify(t)
 }
 
-// Docker kills a container that takes too long to stop, which would show in its exit status.
+// Docker kills a container that takes too long to stop, which would show in its exit status. The test allows only its
+// default of 10 seconds, because most Compose files set no grace period.
 func (d docker) recreate(t *testing.T) {
 	l := d.startLoad(t, composePorts, "orders", clusterRate)
-	equal(t, "exit statuses", d.run(t, compose+"stop; docker wait image-kafka{1,2,3}-1"), "0\n0\n0")
+	equal(t, "exit statuses", d.run(t, compose+"stop -t 10; docker wait image-kafka{1,2,3}-1"), "0\n0\n0")
 	d.run(t, compose+"down; "+compose+"up --detach --wait")
 	l.finish(t)
 	equal(t, "exit statuses, one node after another",
-		d.run(t, "for name in image-kafka{1,2,3}-1; do docker stop $name >&2; docker wait $name; done"), "0\n0\n0")
+		d.run(t, "for name in image-kafka{1,2,3}-1; do docker stop -t 10 $name >&2; docker wait $name; done"), "0\n0\n0")
 }
 
 func (d docker) podman(t *testing.T) {
