@@ -62,13 +62,19 @@ func parseScram(text string) (*scramUser, error) {
 		hasTwoPasswords: fields["password"] != "" && fields["saltedpassword"] != ""}, nil
 }
 
+const commaAdvice = "tidemark: a comma ends a component, even between quotes; " +
+	"for such a password, give salt and saltedpassword"
+
 func splitScramFields(list string) (map[string]string, error) {
 	fields := map[string]string{}
 	for field := range strings.SplitSeq(strings.TrimRight(list, ","), ",") {
 		key, value, found := strings.Cut(field, "=")
 		if !found {
-			return nil, terseError("No equals sign found in SCRAM component: [hidden]\n" +
-				"tidemark: a comma ends a component, even between quotes; for such a password, give salt and saltedpassword")
+			return nil, terseError("No equals sign found in SCRAM component: [hidden]\n" + commaAdvice)
+		}
+		insidePassword := strings.HasPrefix(fields["password"], `"`) // its closing quote is still to come
+		if insidePassword && !slices.Contains(scramFields, key) {
+			return nil, terseError("Unknown SCRAM configurations: [hidden]\n" + commaAdvice)
 		}
 		if len(value) >= 2 && value[0] == '"' && value[len(value)-1] == '"' {
 			value = value[1 : len(value)-1]

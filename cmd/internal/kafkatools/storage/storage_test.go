@@ -53,6 +53,8 @@ func TestErrorsWriteNothing(t *testing.T) {
 		"-S secret": "argument '[hidden]'", "-f a=1": "Unsupported feature: a", "--cluster-id=": "is empty",
 		"-I 1": "No @ found", "-S SCRAM-SHA-256=[name=a,password=b,c]": "component: [hidden]", "@/no/file": "/no/file",
 		"-r 4": "Unknown metadata.version", "-c /dev/null": "set log.dirs",
+		`-S SCRAM-SHA-256=[name=a,password="b,c=d"]`: "configurations: [hidden]",
+		`-S SCRAM-SHA-256=[name=a,password="b",c=d]`: "configurations: c",
 	} {
 		clitest.ExpectCombined(t, Tool, "format -t id -c "+file+" "+options, 1, want)
 	}
