@@ -138,7 +138,7 @@ class Consumer:
         config = {"group_id": r["group"], "auto_offset_reset": "earliest", "enable_auto_commit": False,
                   "isolation_level": "read_committed" if r.get("committed") else "read_uncommitted",
                   "heartbeat_interval_ms": 300, "fetch_max_wait_ms": 100,
-                  "metadata_max_age_ms": 1000}  # a member that joins before it knows its topics has none until then
+                  "metadata_max_age_ms": 1000}  # a member gets a new topic only after a refresh
         if r.get("assignor"):
             config["partition_assignment_strategy"] = [ASSIGNORS[r["assignor"]]]
         if r.get("instance"):
@@ -148,6 +148,10 @@ class Consumer:
             self.c.subscribe(pattern=r["pattern"])
         else:
             self.c.subscribe(r["topics"])
+            # Without the metadata, the member would join twice. If a poll times out during the second join, the
+            # library never takes its assignment.
+            for topic in r["topics"]:
+                self.c.partitions_for_topic(topic)
 
     def poll(self):
         found = self.c.poll(POLL_WAIT * 1000)
