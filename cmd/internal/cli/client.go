@@ -88,6 +88,8 @@ func (d Destination) newClient(more []kgo.Opt, hooks ...kgo.Hook) (c clusterClie
 		kgo.RetryBackoffFn(Backoff),
 	}, d.Security.clientOptions(), more)
 	c.connOptions = slices.DeleteFunc(slices.Clone(options), isConsumerOption)
+	// Each new client writes to its list of codecs, so those that are created concurrently must not share one.
+	c.connOptions = append(c.connOptions, kgo.ProducerBatchCompression())
 	options = append(options, kgo.WithHooks(hooks...))
 	if !d.Controllers { // a controllerClient chooses its node itself
 		idle, err := kgo.NewClient(c.connOptions...) // the library reveals its dialer only through a client
