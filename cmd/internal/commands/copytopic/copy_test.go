@@ -135,7 +135,11 @@ func (f *fixture) interrupt(key kmsg.Key, match func(*tidemarktest.Request) bool
 	defer cancel()
 	var matched atomic.Bool
 	later := f.Inject(key, tidemarktest.Fault{Drop: true,
-		Match: func(*tidemarktest.Request) bool { return matched.Load() }})
+		Match: func(*tidemarktest.Request) bool { return matched.Load() },
+		Hook: func(context.Context, *tidemarktest.Request) kmsg.Response {
+			<-ctx.Done() // a pipelined request must not close the connection earlier, because the copy would retry
+			return nil
+		}})
 	defer later.Remove()
 	f.Inject(key, tidemarktest.Fault{After: applied, Drop: true, Times: 1,
 		Match: func(r *tidemarktest.Request) bool { return match(r) && !matched.Swap(true) },
@@ -405,6 +409,15 @@ func TestResumeAfterEveryRequest(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A retry begins with a single batch, but the batches of the first attempt may still be written.
+func TestInterruptedRetryReportsTheEarlierAttempt(t *testing.T) {
+	f := newFixture(t, smallBatches)
+	f.fill()
+	f.Inject(kmsg.Produce, tidemarktest.Fault{Drop: true, Match: writes(4)})
+	f.Inject(kmsg.Produce, tidemarktest.Fault{Drop: true, Times: 1, Match: writes(2)})
+	f.interrupt(kmsg.Produce, writes(2), false, skipSecond, "records copied: 2;", "2 to 5 were sent")
 }
 
 func TestResumeAmongOtherRecordsAndAfterRetention(t *testing.T) {

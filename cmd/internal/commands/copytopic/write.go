@@ -165,7 +165,8 @@ func (p *partition) failure(batches []batch, outcomes []outcome) error {
 	p.pipeline = nil
 	p.checkedAt = time.Time{}
 	err := outcomes[i].err
-	if outOfSequence(err) || slices.ContainsFunc(outcomes, outcome.mayBeWritten) {
+	mayBeWritten := outOfSequence(err) || slices.ContainsFunc(outcomes, outcome.mayBeWritten)
+	if mayBeWritten && p.Sent == nil { // otherwise, it already covers these batches and those of an earlier attempt
 		p.Sent = spansOf(batches)
 	}
 	p.expired = errors.Is(err, kerr.UnknownProducerID)
