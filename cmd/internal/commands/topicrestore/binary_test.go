@@ -58,10 +58,12 @@ func TestLeaderFailsDuringARestore(t *testing.T) {
 	brokers[1].WaitListening(t, address(1))
 	f := restoretest.New(t, address(1), runBackup)
 	f.Dir = source.Dir
-	eventually.NoError(t, func() error {
-		_, err := f.Admin.CreateTopic(t.Context(), 3, 3, nil, "orders")
-		return err
+	// A broker that is still fenced would get replicas, but lead none of them.
+	eventually.True(t, "three unfenced brokers", func() bool {
+		listed, err := f.Admin.ListBrokers(t.Context())
+		return err == nil && len(listed) == 3
 	})
+	must.Value(f.Admin.CreateTopic(t.Context(), 3, 3, nil, "orders"))
 	var leader, partition int32
 	eventually.True(t, "a leader that is not the controller", func() bool {
 		partitions := must.Value(f.Admin.ListTopics(t.Context(), "orders"))["orders"].Partitions
