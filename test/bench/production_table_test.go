@@ -21,7 +21,7 @@ const (
 )
 
 const (
-	// levelPercent is how much the CPU per record of a warm Kafka may still fall.
+	// levelPercent is how much the CPU per record of a warm cluster may still fall.
 	levelPercent = 5
 	// minIdlePercent is the idle share of the machine below which a latency mostly measures the wait for a core.
 	minIdlePercent = 30
@@ -51,10 +51,10 @@ func (r *clusterResults) pair(load, figure string) string {
 	return number(kafka) + " / " + number(tidemark)
 }
 
-// stillWarming describes the loads under which Kafka's counted rounds needed less CPU than the rounds before them.
-func (r *clusterResults) stillWarming() (loads []string) {
+// stillWarming describes the loads under which a cluster's counted rounds needed less CPU than the rounds before them.
+func (r *clusterResults) stillWarming(s series) (loads []string) {
 	for _, l := range perfLoads {
-		rounds := r.Kafka[l.name]
+		rounds := s[l.name]
 		if len(rounds) == 0 {
 			continue
 		}
@@ -97,26 +97,34 @@ func (r *clusterResults) tables() string {
 	return cpu + "\n" + latency
 }
 
-// notLevel appears on the page if Kafka was still warming up. The README repeats that.
-const notLevel = "had not become level"
+// notLevel follows the name of a program on the page if its cluster was still warming up. The README repeats that for
+// Kafka.
+const notLevel = "'s CPU per record had not become level"
+
+func (r *clusterResults) warmUpNote(program string, s series) string {
+	rounds := 0
+	for _, ofLoad := range s {
+		rounds = max(rounds, len(ofLoad))
+	}
+	if rounds == 0 {
+		return ""
+	}
+	if warming := r.stillWarming(s); len(warming) > 0 {
+		return fmt.Sprintf("After %s, **%s%s** for %s.\n", count(rounds, "round"), program, notLevel,
+			strings.Join(warming, ", "))
+	}
+	return fmt.Sprintf("After %s, %s's CPU per record was level.\n", count(rounds, "round"), program)
+}
 
 func (r *clusterResults) notes() string {
 	var incomplete []string
-	rounds := 0
 	for _, l := range perfLoads {
-		rounds = max(rounds, len(r.Kafka[l.name]))
 		if min(len(r.Kafka[l.name]), len(r.Tidemark[l.name])) <= r.Counted {
 			incomplete = append(incomplete, l.name)
 		}
 	}
 	text := "The transactional producer committed " + r.pair("transactions", commitRate) + " times per second.\n"
-	if warming := r.stillWarming(); len(warming) > 0 {
-		text += fmt.Sprintf("After %s, **Kafka's CPU per record %s** for %s.\n", count(rounds, "round"), notLevel,
-			strings.Join(warming, ", "))
-	} else if rounds > 0 {
-		text += fmt.Sprintf("After %s, Kafka's CPU per record was level.\n", count(rounds, "round"))
-	}
-	return text + incompleteNote(incomplete)
+	return text + r.warmUpNote("Kafka", r.Kafka) + r.warmUpNote("Tidemark", r.Tidemark) + incompleteNote(incomplete)
 }
 
 func (d *document) productionBlock() string {
@@ -142,6 +150,8 @@ func TestProductionTables(t *testing.T) {
 		"| `light` | 400 (400–400) | 100 (100–100) | **0.25** |",
 		"| `light` | 50.0 / 80.0 | 2.00 / 2.00 | 7 / 7 |",
 		"| `tiny` | 10.0 / 80.0 | — | — |", "| `single` | 50.0 / 80.0 | — | — |", "| `steady` | — / 80.0 | — | — |",
+		"After 3 rounds, **Kafka's CPU per record had not become level**",
+		"After 2 rounds, **Tidemark's CPU per record had not become level** for `tiny` (it fell by 89%)",
 		"**The run did not complete** `full`, `single`, `transactions`, `steady`.",
 	} {
 		if !strings.Contains(text, want) {
@@ -149,7 +159,7 @@ func TestProductionTables(t *testing.T) {
 		}
 	}
 	want := []string{"`tiny` (it fell by 20%)", "`single` (too few rounds)"}
-	if got := r.stillWarming(); !slices.Equal(got, want) {
+	if got := r.stillWarming(r.Kafka); !slices.Equal(got, want) {
 		t.Errorf("still warming up: got %q, want %q", got, want)
 	}
 }

@@ -15,8 +15,8 @@ import (
 )
 
 var (
-	loadTimeFlag  = flag.Duration("load-time", 8*time.Second, "how long Production measures a load in each round")
-	kafkaTimeFlag = flag.Duration("kafka-time", 13*time.Minute, "limit for Kafka's startup and rounds in Production")
+	loadTimeFlag    = flag.Duration("load-time", 8*time.Second, "how long Production measures a load in each round")
+	clusterTimeFlag = flag.Duration("cluster-time", 13*time.Minute, "limit for each cluster's rounds in Production")
 )
 
 // perfLoad is a run of kafka-producer-perf-test.
@@ -42,10 +42,6 @@ var perfLoads = []perfLoad{
 	{"steady", 1000, 500, "--command-property linger.ms=50"},
 	{"light", 100, 30, singleRecords},
 }
-
-// clientWarmUpRounds are not counted. Until the clients' code is compiled, they send less, so the brokers need more CPU
-// per record.
-const clientWarmUpRounds = 3
 
 // production is a run of the production benchmark.
 type production struct {
@@ -80,14 +76,9 @@ func BenchmarkProduction(b *testing.B) {
 		p.end()
 		return
 	}
-	p.isolate("Tidemark", func() {
-		c := startSecured(p.b, p.tools, cluster.Go, "")
-		for range clientWarmUpRounds + r.Counted {
-			p.runRound(c, r.Tidemark)
-		}
-	})
+	p.isolate("Tidemark", func() { p.runUntilLevel(cluster.Go, r.Tidemark) })
 	if !*aloneFlag {
-		p.isolate("Kafka", p.runKafka)
+		p.isolate("Kafka", func() { p.runUntilLevel(cluster.Java, r.Kafka) })
 	}
 	fmt.Print("\n", p.results.productionBlock())
 	p.end()
@@ -100,7 +91,7 @@ func (p *production) runBesideBaseline() {
 	current := startSecured(p.b, p.tools, cluster.Go, "")
 	clusters := []*securedCluster{baseline, current}
 	results := map[*securedCluster]series{baseline: r.Kafka, current: r.Tidemark}
-	for range clientWarmUpRounds + r.Counted {
+	for range 2 * r.Counted { // the first half is the warm-up
 		for _, l := range p.loads {
 			for _, c := range clusters {
 				p.runLoad(c, l, results[c])
@@ -110,14 +101,14 @@ func (p *production) runBesideBaseline() {
 	}
 }
 
-// runKafka repeats the rounds until Kafka is warm, or until another one would exceed the time limit.
-func (p *production) runKafka() {
-	deadline, r := time.Now().Add(*kafkaTimeFlag), p.results.Cluster
-	c := startSecured(p.b, p.tools, cluster.Java, "")
+// runUntilLevel repeats the rounds until the cluster is warm, or until another one would exceed the time limit.
+func (p *production) runUntilLevel(program cluster.Program, results series) {
+	deadline := time.Now().Add(*clusterTimeFlag)
+	c := startSecured(p.b, p.tools, program, "")
 	for {
 		began := time.Now()
-		p.runRound(c, r.Kafka)
-		if len(r.stillWarming()) == 0 || time.Until(deadline) < time.Since(began) {
+		p.runRound(c, results)
+		if len(p.results.Cluster.stillWarming(results)) == 0 || time.Until(deadline) < time.Since(began) {
 			return
 		}
 	}

@@ -92,7 +92,7 @@ func readmeTable(t testing.TB, root string) string {
 	slices.Sort(versions)
 	kafka := strings.Join(slices.Compact(versions), " or ")
 	table := "| Lower is better | Kafka " + kafka + " | Tidemark |\n|---|--:|--:|\n" + rows
-	if strings.Contains(read("production"), notLevel) {
+	if strings.Contains(read("production"), "Kafka"+notLevel) {
 		table += "\nUnder some loads, the three Kafka nodes were still getting faster when their warm-up reached its limit.\n"
 	}
 	return table
