@@ -64,16 +64,21 @@ func TestLeaderFailsDuringARestore(t *testing.T) {
 		return err == nil && len(listed) == 3
 	})
 	must.Value(f.Admin.CreateTopic(t.Context(), 3, 3, nil, "orders"))
-	var leader, partition int32
-	eventually.True(t, "a leader that is not the controller", func() bool {
-		partitions := must.Value(f.Admin.ListTopics(t.Context(), "orders"))["orders"].Partitions
-		partition = 0
-		if partitions[0].Leader == 1 {
-			partition = 1
-		}
-		leader = partitions[partition].Leader
-		return leader > 1
-	})
+	// The restore may look the topic up on any broker.
+	client := f.Client()
+	lookUp := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("orders")}}}
+	for id := range brokers {
+		eventually.True(t, "the topic on each broker", func() bool {
+			response, err := lookUp.RequestWith(t.Context(), client.Broker(int(id)))
+			return err == nil && response.Topics[0].ErrorCode == 0
+		})
+	}
+	partitions := must.Value(f.Admin.ListTopics(t.Context(), "orders"))["orders"].Partitions
+	var partition int32
+	if partitions[0].Leader == 1 { // the controller must stay
+		partition = 1
+	}
+	leader := partitions[partition].Leader
 	var run sync.WaitGroup
 	var out string
 	run.Go(func() {
