@@ -101,6 +101,14 @@ func (s *slowLink) startCluster(program func(map[string]string) contender, confi
 		r.process.WaitListening(s.b, r.addr)
 		s.nodes[id] = r
 	}
+	// A broker that is still fenced would be missing from the ISR of new partitions.
+	s.check(insist(s.ctx, s.nodes[1].addr, func(w *wire) error {
+		listed, err := ask[*kmsg.MetadataResponse](w, &kmsg.MetadataRequest{Version: 12})
+		if err == nil && len(listed.Brokers) < len(configs) {
+			return errors.New("a broker is still fenced")
+		}
+		return err
+	}))
 	return func() {
 		for _, r := range s.nodes {
 			r.process.Kill(s.b)
