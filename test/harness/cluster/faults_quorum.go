@@ -53,7 +53,10 @@ func (s *injection) wipe() {
 	s.startRequests()
 	s.node.Kill(s.t)
 	s.node.Wipe(s.t)
-	s.after = await
+	s.after = func() {
+		await()
+		s.awaitBucketCheck()
+	}
 }
 
 func (n *Node) isOnlyController() bool { return len(n.Cluster.Others(n)) == 0 }

@@ -1,12 +1,18 @@
 package cluster
 
 import (
+	"bytes"
+	"context"
+	"errors"
+	"path/filepath"
 	"slices"
 	"time"
 
 	"tidemark/internal/base/lists"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/test/harness/s3test"
+	"tidemark/vfs"
 )
 
 // storeFault is the behavior of object storage during a node's fault and its recovery.
@@ -65,6 +71,22 @@ func (s *injection) healStoreIfNeededBy(target [][]int32) {
 		s.Cluster.Logf(s.t, "the store works again, because a replica has to catch up")
 		s.healStore()
 	}
+}
+
+// awaitBucketCheck waits until a broker with a new disk has compared its tiered logs with the bucket. Before that, it
+// would reject writes as a leader if object storage failed again.
+func (s *injection) awaitBucketCheck() {
+	n := s.node
+	if s.remote == nil || !isGoBroker(n) || len(n.Glob(n.Dir()+"/"+s.remote.Topic+"-[0-9]")) == 0 {
+		return
+	}
+	Retry(s.t, "the bucket check of "+n.String(), func(context.Context) error {
+		text, err := vfs.ReadFile(n.FS, filepath.Join(n.Dir(), layout.RemoteCheckedFile))
+		if err == nil && bytes.Contains(text, []byte(`"writtenMs":0,`)) {
+			return errors.New("it has not passed")
+		}
+		return err
+	})
 }
 
 // awaitTieredWrites checks that the tiered topic accepts records while object storage fails. That needs two other
