@@ -161,6 +161,9 @@ part-portable:
 part-fuzz:
 	tools/fuzz $(FUZZTIME)
 
+# The duration of these parts grows with their scale, and each simulated test has its own timeout.
+part-seeds part-overlaps: GOTEST += -timeout 0
+
 part-seeds: export TIDEMARK_SCALE ?= 50
 part-seeds:
 	$(GOTEST) -tags synctests -run '^Test(Random|RandomPartial|BackupDuring)Faults$$' ./test/sim
