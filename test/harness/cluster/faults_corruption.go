@@ -3,19 +3,15 @@ package cluster
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
-	"path/filepath"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"tidemark/internal/kafka"
-	"tidemark/internal/storage/format/checkpoint"
-	"tidemark/internal/storage/format/layout"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
@@ -35,6 +31,9 @@ type storedBatch struct {
 	intact    []byte
 	altered   []byte // nil unless a bit was flipped
 	nearGaps  bool   // compaction may have removed the batches beside it
+
+	mayLoseCheckpoint bool       // another fault may destroy the replica's leader epoch checkpoint
+	plausibleEpochs   epochRange // the leader epochs that the other batches cannot prove wrong
 }
 
 func (b *storedBatch) String() string {
@@ -52,7 +51,7 @@ func flipBit(s *injection, b *storedBatch) {
 	if at == lastOffsetByte && b.nearGaps { // nothing shows that an offset has moved within a gap
 		at--
 	}
-	if b.matchesCheckpointWith(at, bit) { // nothing shows that both copies of a leader epoch have the same wrong value
+	if b.hasUndetectableEpochWith(at, bit) {
 		at = uncheckedBytes
 	}
 	b.altered = slices.Clone(b.intact)
@@ -60,21 +59,6 @@ func flipBit(s *injection, b *storedBatch) {
 	b.node.FlipBit(s.t, b.path, b.pos+int64(at), bit)
 	s.Cluster.Logf(s.t, "flipped bit %d of byte %d in %v", bit, at, b)
 	s.Counts["batches with a flipped bit"]++
-}
-
-// matchesCheckpointWith reports whether a flipped bit would change the batch's leader epoch to the one in the
-// checkpoint, which another fault must then have changed.
-func (b *storedBatch) matchesCheckpointWith(at, bit int) bool {
-	const epochStart, epochEnd = 12, 16
-	if at < epochStart || at >= epochEnd {
-		return false
-	}
-	epoch := slices.Clone(b.intact[epochStart:epochEnd])
-	epoch[at-epochStart] ^= 1 << bit
-	name := filepath.Join(filepath.Dir(b.path), layout.LeaderEpochFile)
-	text, _ := vfs.ReadFile(b.node.FS, name) // a missing or malformed file has no entries
-	entries, _ := checkpoint.ParseEpochs(name, text)
-	return checkpoint.EpochAt(entries, b.offset) == int32(binary.BigEndian.Uint32(epoch))
 }
 
 func failReads(s *injection, b *storedBatch) {
@@ -175,6 +159,9 @@ func (n *Node) storedBatches(t testing.TB, topic string, partition int32) (all [
 				pos: int64(pos), intact: content[pos : pos+size]})
 			pos += size
 		}
+	}
+	for i, b := range all {
+		b.plausibleEpochs = plausibleEpochs(all, i)
 	}
 	return all
 }

@@ -134,6 +134,9 @@ func ScrubOften(o *Options) {
 // planOtherFiles loses no segments, because the other files are the only evidence of some such losses.
 func (s *overlap) planOtherFiles() []func() {
 	s.after = func() { time.Sleep(30 * time.Second) } // for a scrub
+	for _, b := range s.candidates[s.lossy] {
+		b.mayLoseCheckpoint = true
+	}
 	return []func(){s.damageOtherFiles}
 }
 
