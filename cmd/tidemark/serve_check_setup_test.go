@@ -17,6 +17,7 @@ import (
 	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/must"
+	"tidemark/test/harness/tiertest"
 	"tidemark/vfs"
 )
 
@@ -87,10 +88,7 @@ func TestCheckWarnsThatAMovedNodeStopsDeleting(t *testing.T) {
 		}
 	}
 	b := must.Value(brokertest.TryStart(t, o))
-	eventually.True(t, "a valid marker", func() bool {
-		text, err := os.ReadFile(marker)
-		return err == nil && !strings.Contains(string(text), `"writtenMs":0`)
-	})
+	eventually.True(t, "a valid marker", func() bool { return tiertest.BucketChecked(vfs.OS(), dir) == nil })
 	brokertest.Stop(t, b)
 	clean := filepath.Join(dir, checkpoint.CleanShutdownFile)
 	must.Succeed(t, os.Remove(clean))

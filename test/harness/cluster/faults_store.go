@@ -1,18 +1,14 @@
 package cluster
 
 import (
-	"bytes"
 	"context"
-	"errors"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"tidemark/internal/base/lists"
-	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/test/harness/s3test"
-	"tidemark/vfs"
+	"tidemark/test/harness/tiertest"
 )
 
 // storeFault is the behavior of object storage during a node's fault and its recovery.
@@ -81,11 +77,7 @@ func (s *injection) awaitBucketCheck() {
 		return
 	}
 	Retry(s.t, "the bucket check of "+n.String(), func(context.Context) error {
-		text, err := vfs.ReadFile(n.FS, filepath.Join(n.Dir(), layout.RemoteCheckedFile))
-		if err == nil && bytes.Contains(text, []byte(`"writtenMs":0,`)) {
-			return errors.New("it has not passed")
-		}
-		return err
+		return tiertest.BucketChecked(n.FS, n.Dir())
 	})
 }
 
