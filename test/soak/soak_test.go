@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/proc"
 	"tidemark/test/harness/scraper"
 )
@@ -50,6 +52,9 @@ func TestSoak(t *testing.T) {
 	}
 	for _, violation := range violations(first, last) {
 		t.Error(violation)
+	}
+	if t.Failed() {
+		w.logFileCounts(t)
 	}
 	// Restarts and elections make some requests fail, but a step that rarely works could hide a leak.
 	for _, name := range slices.Sorted(maps.Keys(w.failures)) {
@@ -103,9 +108,37 @@ func (w *workload) sampleIdle(t *testing.T, pause time.Duration) sample {
 		if err := w.deleteLeftovers(t.Context()); err != nil {
 			t.Log(err)
 		}
+		removeStrays(t, w.nodes[2])
 		lowest.keepLowest(w.sample(t))
 	}
 	return lowest
+}
+
+// removeStrays removes the replicas that were deleted or moved away while a node was down. As in Kafka, the node
+// renames their directories at startup, and leaves them to the operator.
+func removeStrays(t *testing.T, n *node.Node) {
+	for _, path := range entriesOf(n) {
+		if strings.HasSuffix(path, "-stray") {
+			t.Logf("removing %s from %s", filepath.Base(path), n.Name)
+			must.Succeed(t, os.RemoveAll(path))
+		}
+	}
+}
+
+func (c *cluster) logFileCounts(t *testing.T) {
+	for _, n := range c.nodes {
+		for _, path := range entriesOf(n) {
+			t.Logf("%s, files in %s: %d", n.Name, filepath.Base(path), countFiles(path))
+		}
+	}
+}
+
+// entriesOf lists the files and directories at the top of a node's log directories.
+func entriesOf(n *node.Node) (paths []string) {
+	for _, dir := range n.Dirs() {
+		paths = append(paths, must.Value(filepath.Glob(filepath.Join(dir, "*")))...)
+	}
+	return paths
 }
 
 func (c *cluster) sample(t *testing.T) sample {
