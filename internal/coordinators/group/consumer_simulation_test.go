@@ -218,10 +218,21 @@ func (c *consumerClient) beat() {
 	})
 }
 
+// request ignores the response to a duplicate. The protocol sends a new assignment only once, and relies on the client
+// to notice that it has missed a response.
 func (c *consumerClient) request(r *ConsumerHeartbeat, done func(ConsumerResponse, error)) {
+	delivered := false
 	c.s.send(func() {
+		duplicate := delivered
+		delivered = true
 		response, w, err := c.s.w.m.ConsumerHeartbeat(r)
-		respond := func(lost error) { c.s.send(func() { done(response, cmp.Or(err, lost)) }) }
+		respond := func(lost error) {
+			c.s.send(func() {
+				if !duplicate {
+					done(response, cmp.Or(err, lost))
+				}
+			})
+		}
 		if w == nil {
 			respond(nil)
 			return
