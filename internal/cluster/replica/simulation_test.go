@@ -240,7 +240,10 @@ func (s *simulation) look(n *node) {
 	if before.node == n && before.start == now.start && before.hw == now.hw && before.end == now.end {
 		return
 	}
-	if before.node == n && now.hw < before.hw || now.hw > now.end || now.hw < now.start {
+	// A stalled follower can adopt a log start offset beyond the point where it diverges, which raises its high watermark
+	// too. It then has no committed records, and the truncation restarts its log at that point.
+	restarted := before.hw == before.start && now.start == now.end && !slices.Contains(s.partition.ISR, n.id)
+	if before.node == n && now.hw < before.hw && !restarted || now.hw > now.end || now.hw < now.start {
 		s.t.Fatalf("broker %d: the high watermark went from %d to %d, in a log from %d to %d", n.id, before.hw, now.hw,
 			now.start, now.end)
 	}
