@@ -84,6 +84,10 @@ func (s *simulation) simulate(steps int) {
 		s.setFenced(n.id, false)
 	}
 	s.publish()
+	if s.config.Log.RemoteStorageEnable {
+		// A crash can undo a move of the log start offset after the earlier epochs were removed.
+		s.must(s.tier.RestoreEpochs(s.leader().p.TierID(), s.leader().p.log))
+	}
 	s.leader().write(1)
 	s.expectEqual()
 	s.check()

@@ -89,6 +89,14 @@ func (f *Tier) Copy(t testing.TB, id tier.PartitionID, log *commitlog.Log, lastS
 	}
 }
 
+// RestoreEpochs gives a log the leader epochs that only its remote segments have, as a leader's expiration task would.
+func (f *Tier) RestoreEpochs(id tier.PartitionID, log *commitlog.Log) error {
+	view := f.table.Of(id).View(state.Log{
+		Epochs: log.Epochs(), Start: log.StartOffset(), LocalStart: log.LocalStartOffset(), End: log.EndOffset(),
+	})
+	return log.ExtendEpochs(view.MissingEpochs())
+}
+
 func (f *Tier) add(id tier.PartitionID, u *upload.Segment) (err error) {
 	c := &copied{tier: f, name: fmt.Sprintf("%s/%d", id, u.Base), files: map[string][]byte{layout.Snapshot: u.Snapshot}}
 	if c.epochs, err = checkpoint.ParseEpochs(c.name, u.EpochFile); err != nil {
