@@ -20,6 +20,9 @@ const (
 	boundSummaryBytes = 4 * 4096
 )
 
+// readAheadBytes is the most that a scan within those bounds reads twice when it resumes after a corrupt batch.
+const readAheadBytes = boundLogBytes / 2
+
 // firstUses is the number of lookups that may read more of a segment that the process did not write: one checks the
 // ends of its indexes, one compares them with the log, and one builds the summary.
 const firstUses = 3
@@ -142,6 +145,11 @@ func (m *lookupModel) checkLookup(q lookup, start int64, h histories) {
 	base := m.truth.segmentOf(start)
 	if !q.max && base != want.segment && base < start && (m.truth.isSmall(base) || m.truth.isSmall(want.segment)) {
 		due += min(q.read[base].log, boundLogBytes) // a deleted record has led into this segment, in vain
+	}
+	for _, s := range m.truth.segments {
+		if q.read[s.base].log > 0 {
+			due += int64(s.corruptions) * readAheadBytes
+		}
 	}
 	if err := h.charge(q.read, due); err != nil {
 		m.t.Fatalf("%v, in segment %d, log start %d: %v", q, want.segment, start, err)
