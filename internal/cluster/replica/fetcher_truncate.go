@@ -25,7 +25,9 @@ func (f *fetcher) truncate(state *fetchState, leader EpochEnd) error {
 	counts.Truncations.Add(1)
 	logger := f.cluster.logger.With("partition", p.Name().String(), "leader", f.leader, "from", state.at.end, "to", end)
 	switch {
-	case end < committed:
+	// Adopting the leader's log start offset can raise the high watermark past the point where the logs diverge, but the
+	// records below that offset were already deleted.
+	case max(end, state.at.start) < committed:
 		counts.UncleanTruncations.Add(1)
 		logger.Error("the leader lacks committed records, as after an unclean election; they are kept in cut-* files",
 			"high_watermark", committed)

@@ -139,6 +139,35 @@ func TestUncleanElectionKeepsTheTruncatedRecords(t *testing.T) {
 	}
 }
 
+func TestDeletedRecordsAreNotReportedAsLost(t *testing.T) {
+	for highWatermark, wantReports := range map[int64]int64{1: 0, 4: 1} {
+		w := newTestCluster(t, 0)
+		n := w.leader()
+		n.write(1)
+		w.expectEqual()
+		n.write(1, 1, 1)
+		n.p.setHighWatermark(n.p.log, highWatermark)
+		w.elect(2, 1, 2)
+		w.publish()
+		w.leader().write(1, 1, 1)
+		w.nodes[1].catchUp()
+		w.must(w.leader().deleteRecords(3))
+
+		// A follower that cannot fetch adopts the log start offset. The next leader has not learned that offset, so it
+		// reports that the logs diverge at offset 1.
+		if !n.p.adoptStart(w.partition.LeaderEpoch, 3) {
+			t.Fatal("the follower did not adopt the log start offset")
+		}
+		w.elect(1, 1, 2)
+		w.expectEqual()
+		truncations, reports := n.Replication.Truncations.Load(), n.Replication.UncleanTruncations.Load()
+		if truncations != 1 || reports != wantReports {
+			t.Errorf("high watermark %d: %d truncations and %d reports of a loss; want 1 and %d", highWatermark,
+				truncations, reports, wantReports)
+		}
+	}
+}
+
 func TestOnlyCommittedRecordsWaitForSpaceToBeSaved(t *testing.T) {
 	for name, fillDisk := range map[string]func(*node){
 		"too little free space": func(n *node) { n.p.log.Space().Short = func(int64) bool { return true } },
