@@ -84,9 +84,10 @@ func (s *simulation) simulate(steps int) {
 		s.setFenced(n.id, false)
 	}
 	s.publish()
-	if s.config.Log.RemoteStorageEnable {
-		// A crash can undo a move of the log start offset after the earlier epochs were removed.
-		s.must(s.tier.RestoreEpochs(s.leader().p.TierID(), s.leader().p.log))
+	// A crash can undo DeleteRecords after the earlier epochs were removed. Nothing else may remove remote epochs.
+	p := s.leader().p
+	if epochs := p.log.Epochs(); p.log.Tiered() && len(epochs) > 0 && epochs[0].StartOffset <= s.deleted {
+		s.must(s.tier.RestoreEpochs(p.TierID(), p.log))
 	}
 	s.leader().write(1)
 	s.expectEqual()
@@ -250,6 +251,9 @@ func (s *simulation) look(n *node) {
 	if before.node == n && now.hw < before.hw && !restarted || now.hw > now.end || now.hw < now.start {
 		s.t.Fatalf("broker %d: the high watermark went from %d to %d, in a log from %d to %d", n.id, before.hw, now.hw,
 			now.start, now.end)
+	}
+	if n.Replication.UncleanTruncations.Load() > 0 {
+		s.t.Fatalf("broker %d reports a loss of committed records", n.id)
 	}
 	now.batches = n.batches(s.deleted)
 	for offset, batch := range now.batches {
