@@ -153,6 +153,7 @@ type consumerClient struct {
 	dead       bool
 	asked      int
 	full       bool // send all fields, because a response was lost
+	duplicated bool // the coordinator has handled a duplicate, whose response the client never sees
 	respond    string
 	takes      int // of what it has; of several that are in progress the last counts
 }
@@ -198,6 +199,7 @@ func (c *consumerClient) beat() {
 	r := &ConsumerHeartbeat{Group: "g", MemberID: c.memberID, Epoch: c.epoch, InstanceID: c.instanceID, ClientID: c.name,
 		RebalanceTimeoutMs: -1, NeedsMemberID: true}
 	now := fmt.Sprint(c.topics, c.owned())
+	c.full, c.duplicated = c.full || c.duplicated, false
 	if c.full {
 		r.RebalanceTimeoutMs = 60_000
 	}
@@ -218,13 +220,14 @@ func (c *consumerClient) beat() {
 	})
 }
 
-// request ignores the response to a duplicate. The protocol sends a new assignment only once, and relies on the client
-// to notice that it has missed a response.
+// request counts the response to a duplicate as missed, so the next heartbeat is a full one. The protocol sends a new
+// assignment only once, and relies on the client to notice that it has missed a response.
 func (c *consumerClient) request(r *ConsumerHeartbeat, done func(ConsumerResponse, error)) {
 	delivered := false
 	c.s.send(func() {
 		duplicate := delivered
 		delivered = true
+		c.duplicated = c.duplicated || duplicate
 		response, w, err := c.s.w.m.ConsumerHeartbeat(r)
 		respond := func(lost error) {
 			c.s.send(func() {
