@@ -118,8 +118,10 @@ func (w *workload) sampleIdle(t *testing.T, pause time.Duration) sample {
 // renames their directories at startup, and leaves them to the operator.
 func removeStrays(t *testing.T, n *node.Node) {
 	for _, path := range entriesOf(n) {
-		if strings.HasSuffix(path, "-stray") {
-			t.Logf("removing %s from %s", filepath.Base(path), n.Name)
+		name := filepath.Base(path)
+		expected := strings.HasPrefix(name, cyclePrefix) || strings.HasPrefix(name, "moved-0.")
+		if expected && strings.HasSuffix(name, "-stray") {
+			t.Logf("removing %s from %s", name, n.Name)
 			must.Succeed(t, os.RemoveAll(path))
 		}
 	}
