@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
 
@@ -20,6 +21,16 @@ func (r *Replica) discardExcept(keep ...string) error {
 	if err := errors.Join(r.Abandon(), r.RemoveState()); err != nil {
 		return err
 	}
+	// After a crash, only leader-epoch-checkpoint can reveal a corrupt epoch in the last remaining batch. It must
+	// therefore be renamed after the segments.
+	if err := r.renameExcept(append(slices.Clip(keep), layout.LeaderEpochFile)); err != nil {
+		return err
+	}
+	return r.renameExcept(keep)
+}
+
+// renameExcept durably gives the files their names as discarded files, from the newest backwards.
+func (r *Replica) renameExcept(keep []string) error {
 	entries, err := r.list()
 	if err != nil {
 		return err
