@@ -8,35 +8,33 @@ import (
 	"slices"
 	"strings"
 
-	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
 
 // Discard renames the log's files so that Kafka ignores them. It does not rename the directory, because that would stop
-// Kafka from starting. It removes quorum-state first and then works from the newest file backwards, so a crash leaves a
-// prefix of the log and a node that cannot vote.
+// Kafka from starting. It removes quorum-state first and then works from the newest segment backwards, so a crash
+// leaves a prefix of the log and a node that cannot vote.
 func (r *Replica) Discard() error { return r.discardExcept() }
 
 func (r *Replica) discardExcept(keep ...string) error {
 	if err := errors.Join(r.Abandon(), r.RemoveState()); err != nil {
 		return err
 	}
-	// After a crash, only leader-epoch-checkpoint can reveal a corrupt epoch in the last remaining batch. It must
-	// therefore be renamed after the segments.
-	if err := r.renameExcept(append(slices.Clip(keep), layout.LeaderEpochFile)); err != nil {
+	// The segments go first. After a crash, only the other files can reveal a corrupt epoch in the last remaining batch.
+	if err := r.renameMatching(isSegment); err != nil {
 		return err
 	}
-	return r.renameExcept(keep)
+	return r.renameMatching(func(e fs.DirEntry) bool { return !slices.Contains(keep, e.Name()) })
 }
 
-// renameExcept durably gives the files their names as discarded files, from the newest backwards.
-func (r *Replica) renameExcept(keep []string) error {
+// renameMatching durably gives the files their names as discarded files, from the newest backwards.
+func (r *Replica) renameMatching(matches func(fs.DirEntry) bool) error {
 	entries, err := r.list()
 	if err != nil {
 		return err
 	}
 	for _, e := range slices.Backward(entries) {
-		if name := e.Name(); !strings.HasPrefix(name, "cut-") && !slices.Contains(keep, name) {
+		if name := e.Name(); !strings.HasPrefix(name, "cut-") && matches(e) {
 			if err := r.fs().Rename(filepath.Join(r.dir, name), filepath.Join(r.dir, asideName(entries, name))); err != nil {
 				return err
 			}

@@ -15,6 +15,10 @@ import (
 // aside. A broker then starts from an empty log, and a voter has a [Replica.PendingRepair]. configured lists the voters
 // of a static quorum.
 func (r *Replica) Recover(isVoter bool, configured []int32) (*Replay, error) {
+	// A killed process may have removed or renamed files without a sync. A power loss must not bring them back later.
+	if err := r.fs().SyncDir(r.dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
 	in, err := r.inspectForRepair(configured)
 	if err != nil {
 		return nil, err

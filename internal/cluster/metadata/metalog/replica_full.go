@@ -105,11 +105,15 @@ func (r *Replica) loadDisk(disk *Replica) error {
 	}
 	if IsCorruption(err) {
 		r.o.Logger.Warn("metadata log on the disk is corrupt: renaming its files", "dir", r.dir, "error", err)
-		stored = false
-		err = disk.discardExcept(layout.MetadataRepairFile)
-		if err == nil {
-			_, err = disk.Load()
+		// The in-memory quorum-state goes too, or a later attempt would copy it to the log that has lost its records.
+		if err := r.RemoveState(); err != nil {
+			return err
 		}
+		if err := disk.discardExcept(layout.MetadataRepairFile); err != nil {
+			return err
+		}
+		_, err = disk.Load()
+		return err
 	}
 	if err != nil || !stored {
 		return err

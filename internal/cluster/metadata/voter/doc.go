@@ -26,8 +26,8 @@
 // quorum-state has no checksum, so at startup it can only be compared with the log. A changed digit can go unnoticed.
 // That is unsafe only if the node had stopped in an epoch of which it has no record, because it could vote again.
 //
-// No checksum covers a batch's leader epoch either. If the last batch is a leader change that leader-epoch-checkpoint
-// lacks, only quorum-state limits its epoch, and a corrupt one can go unnoticed once that file has been removed.
+// No checksum covers a batch's leader epoch either. That of a final leader change is compared with
+// leader-epoch-checkpoint or a snapshot. If those are lost too, only quorum-state limits it.
 //
 // Concurrency: the package has no sockets, timers or goroutines. One goroutine at a time may call it for one log. While
 // a [Voter] is in use, nobody else may append to that log, truncate it or commit.

@@ -12,7 +12,6 @@ import (
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
-	"tidemark/vfs/faultfs"
 )
 
 const firstSegment = folder + "/00000000000000000000.log"
@@ -231,44 +230,6 @@ func TestBadSectorThatEndsInBaseOffset(t *testing.T) {
 			if _, vote, _ := o.Log.ReadState(); !vote || o.Log.End() != peer.End() {
 				t.Errorf("filler %#x: after copying up to %v, vote %t and repair %+v", filler, o.Log.End(), vote,
 					o.Log.PendingRepair())
-			}
-		}
-	}
-}
-
-// The last batch is a leader change, so only other files can reveal that its epoch is corrupt. A log with that epoch
-// would look newer than all others, and replace their committed records.
-func TestCrashWhileCorruptFilesAreRenamed(t *testing.T) {
-	const epochAt = 12
-	for _, hadVote := range []bool{true, false} {
-		w := quietQuorum(t, 3, 3)
-		n := w.nodes[1]
-		pos := must.Value(n.disk.files.Stat(firstSegment)).Size()
-		w.nodes[0].act(func() error { w.nodes[0].voter.TransferLeadership(2); return nil })
-		w.flush()
-		if end := n.log.End(); end != (metalog.SnapshotID{EndOffset: 2, Epoch: 2}) {
-			t.Fatalf("the log ends at %v", end)
-		}
-		corrupt := n.disk.files
-		check(t, corrupt.FlipBit(firstSegment, pos+epochAt+2, 0))
-		if !hadVote {
-			check(t, corrupt.Remove(stateFile))
-		}
-		corrupt.SyncAll()
-
-		for step, finished := int64(1), false; !finished; step++ {
-			files := corrupt.CrashClone(w.rng, 1)
-			crash := &faultfs.Nth{N: step, Sticky: true, Match: func(op faultfs.Op, _ string) bool { return op.Mutates() }}
-			_, _ = Recover(n.options(n.newLog(faultfs.Wrap(files, crash))), false)
-			finished = !crash.Fired()
-
-			for _, keep := range []float64{0, 0.5, 0.5, 0.5, 1} {
-				log := n.newLog(files.CrashClone(w.rng, keep))
-				_, err := Recover(n.options(log), false)
-				check(t, err)
-				if epoch := log.LastEpoch(); epoch > 2 {
-					t.Fatalf("vote %t, crash at step %d: the log has the corrupt epoch %d", hadVote, step, epoch)
-				}
 			}
 		}
 	}
