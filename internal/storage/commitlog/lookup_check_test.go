@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sort"
 
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/search/filter"
 	"tidemark/test/harness/must"
 )
@@ -151,9 +152,25 @@ func (m *lookupModel) checkLookup(q lookup, start int64, h histories) {
 			due += int64(s.corruptions) * readAheadBytes
 		}
 	}
+	due += m.replayedBytes(q, h)
 	if err := h.charge(q.read, due); err != nil {
 		m.t.Fatalf("%v, in segment %d, log start %d: %v", q, want.segment, start, err)
 	}
+}
+
+// replayedBytes returns what a first use of a segment may have read of earlier ones. Only the producer state shows that
+// an abort marker needs no index entry, and without a snapshot, that state comes from the earlier segments.
+func (m *lookupModel) replayedBytes(q lookup, h histories) (bytes int64) {
+	for i, s := range slices.Backward(m.truth.segments) {
+		firstUse := q.read[s.base].log > 0 && h.of(s.base).exempt > 0
+		if firstUse && m.readFile(producerstate.SnapshotName(s.base)) == nil && m.truth.endsEmptyTransaction(i) {
+			for _, earlier := range m.truth.segments[:i] {
+				bytes += min(q.read[earlier.base].log, earlier.size)
+			}
+			break
+		}
+	}
+	return bytes
 }
 
 // someTime returns a time at which a result is likely to change, or one outside the log.

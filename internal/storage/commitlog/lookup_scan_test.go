@@ -36,6 +36,7 @@ type scannedRecords struct {
 	rows              []row // without values
 	smallest, largest int64
 	marker            bool
+	producerID        int64
 }
 
 var scanSeed = maphash.MakeSeed()
@@ -113,7 +114,8 @@ func (l *scannedLog) decode(h record.Header, entry []byte) (*scannedRecords, err
 		return r, nil
 	}
 	rows, err := decodeRows(entry, 0)
-	r := &scannedRecords{rows: rows, smallest: math.MaxInt64, largest: math.MinInt64, marker: h.IsControl()}
+	r := &scannedRecords{rows: rows, smallest: math.MaxInt64, largest: math.MinInt64, marker: h.IsControl(),
+		producerID: h.ProducerID}
 	for i := range rows {
 		rows[i].value = ""
 		r.smallest, r.largest = min(r.smallest, rows[i].ts), max(r.largest, rows[i].ts)
@@ -185,4 +187,18 @@ func (l *scannedLog) segmentOf(offset int64) (base int64) {
 func (l *scannedLog) isSmall(base int64) bool {
 	small := func(s scannedSegment) bool { return s.base == base && s.size <= boundLogBytes }
 	return slices.ContainsFunc(l.segments, small)
+}
+
+// endsEmptyTransaction reports whether segment i has a marker of a producer that has no records before it.
+func (l *scannedLog) endsEmptyTransaction(i int) bool {
+	wrote := map[int64]bool{}
+	for k, s := range l.segments[:i+1] {
+		for _, b := range s.batches {
+			if k == i && b.marker && !wrote[b.producerID] {
+				return true
+			}
+			wrote[b.producerID] = true
+		}
+	}
+	return false
 }
