@@ -39,6 +39,45 @@ func TestLookupsDetectAFlippedHeader(t *testing.T) {
 	}
 }
 
+// A corrupt length that ends exactly at a later batch makes the batches in between look like a gap from compaction.
+func TestLengthThatJumpsOverBatches(t *testing.T) {
+	const batches, bad, skipped = 100, 46, 3 // the skipped batches end a block of the summary
+	for _, fetchFirst := range []bool{false, true} {
+		cfg := DefaultConfig()
+		cfg.SegmentIndexBytes, cfg.IndexIntervalBytes = 24_000, 1<<20
+		w := newTestLog(t, cfg)
+		must.Succeed(t, w.open())
+		for range batches {
+			appendOne(t, w, strings.Repeat("v", 1000))
+		}
+		must.Succeed(t, w.log.Roll())
+		w.closeAsKafka(t)
+		name := segmentPath(0, layout.Log)
+		size := int(must.Value(w.mem.Stat(name)).Size()) / batches
+		w.overwrite(t, name, bad*size+8, binary.BigEndian.AppendUint32(nil, uint32((1+skipped)*size-12)))
+		must.Succeed(t, w.open())
+		w.lookUpRecent(t) // builds a summary from the headers
+
+		if fetchFirst {
+			data, err := readBytes(w.log, bad+1, 1)
+			if h, _ := record.ParseHeader(data); err != nil || h.BaseOffset != bad+1 {
+				t.Fatalf("a fetch of offset %d returned offset %d, %v", bad+1, h.BaseOffset, err)
+			}
+		}
+		_, _, err := w.scrub(1 << 30)
+		must.Succeed(t, err)
+		if corrupt := w.log.CorruptRanges(); len(corrupt) != 1 || corrupt[0].From != bad || corrupt[0].To != bad+1 {
+			t.Fatalf("corruption %+v", corrupt)
+		}
+		for range 2 {
+			for _, r := range w.acked[bad+1:] {
+				w.expectLookup(t, r.ts)
+			}
+			must.Succeed(t, w.close(), w.open())
+		}
+	}
+}
+
 func TestMaxTimestampDetectsAFlippedOffsetOrEpoch(t *testing.T) {
 	for _, pos := range []int{4, 6, 7, 12, 15} {
 		w, batches := agedLog(t, 1)
