@@ -39,22 +39,47 @@ func TestLookupsDetectAFlippedHeader(t *testing.T) {
 	}
 }
 
+// sparselyIndexedLog has a rolled segment of equal batches of about 1 KB, in which lookups need the summary.
+func sparselyIndexedLog(t *testing.T, batches int) (w *testLog, batchBytes int) {
+	cfg := DefaultConfig()
+	cfg.SegmentIndexBytes, cfg.IndexIntervalBytes = 24_000, 1<<20
+	w = newTestLog(t, cfg)
+	must.Succeed(t, w.open())
+	for range batches {
+		appendOne(t, w, strings.Repeat("v", 1000))
+	}
+	must.Succeed(t, w.log.Roll())
+	return w, int(must.Value(w.mem.Stat(segmentPath(0, layout.Log))).Size()) / batches
+}
+
+// setBatchSize corrupts the length field of the batch at a position of the first segment.
+func (w *testLog) setBatchSize(t *testing.T, pos, sizeBytes int) {
+	const lengthAt, lengthEnd = 8, 12
+	length := binary.BigEndian.AppendUint32(nil, uint32(sizeBytes-lengthEnd))
+	w.overwrite(t, segmentPath(0, layout.Log), pos+lengthAt, length)
+}
+
+// A corrupt length can lead the scan of a summary block past the end of that block, where it reads no further header.
+func TestLengthThatLeavesASummaryBlock(t *testing.T) {
+	const batches, bad = 100, 40
+	for _, jump := range []int{8 << 10, 32 << 10} {
+		w, size := sparselyIndexedLog(t, batches)
+		w.lookUpRecent(t) // after this, lookups begin with the summary
+		w.setBatchSize(t, bad*size, size+jump)
+		w.expectLookup(t, w.acked[bad+1].ts)
+		if corrupt := w.log.CorruptRanges(); len(corrupt) != 1 || corrupt[0].From != bad || corrupt[0].To != bad+1 {
+			t.Errorf("corruption %+v", corrupt)
+		}
+	}
+}
+
 // A corrupt length that ends exactly at a later batch makes the batches in between look like a gap from compaction.
 func TestLengthThatJumpsOverBatches(t *testing.T) {
 	const batches, bad, skipped = 100, 46, 3 // the skipped batches end a block of the summary
 	for _, fetchFirst := range []bool{false, true} {
-		cfg := DefaultConfig()
-		cfg.SegmentIndexBytes, cfg.IndexIntervalBytes = 24_000, 1<<20
-		w := newTestLog(t, cfg)
-		must.Succeed(t, w.open())
-		for range batches {
-			appendOne(t, w, strings.Repeat("v", 1000))
-		}
-		must.Succeed(t, w.log.Roll())
+		w, size := sparselyIndexedLog(t, batches)
 		w.closeAsKafka(t)
-		name := segmentPath(0, layout.Log)
-		size := int(must.Value(w.mem.Stat(name)).Size()) / batches
-		w.overwrite(t, name, bad*size+8, binary.BigEndian.AppendUint32(nil, uint32((1+skipped)*size-12)))
+		w.setBatchSize(t, bad*size, (1+skipped)*size)
 		must.Succeed(t, w.open())
 		w.lookUpRecent(t) // builds a summary from the headers
 

@@ -70,6 +70,12 @@ func (l *timeLookup) scan(sc *scanner, r *scanRange) error {
 				return err
 			}
 		}
+		if sc.Pos() < r.end && sc.End() > r.end {
+			// No intact batch crosses the end of a range. If this one is rejected, the scan continues with its true successor.
+			if _, err := sc.VerifyLast(); err != nil {
+				return err
+			}
+		}
 		if r.stopAtGap && inIndexGap(sc, r.pos) {
 			return errIndexGap
 		}
