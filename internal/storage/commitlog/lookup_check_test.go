@@ -17,11 +17,11 @@ import (
 // bound.
 const (
 	boundLogBytes     = 64 << 10
-	boundIndexBytes   = 24 * 4096 // one window of each index, with no page in the cache
+	boundIndexBytes   = 2 * firstWindowPages * 4096 // besides later windows, with no page in the cache
 	boundSummaryBytes = 4 * 4096
 )
 
-// readAheadBytes is the most that a scan within those bounds reads twice when it resumes after a corrupt batch.
+// readAheadBytes is the most that a scan within those bounds reads twice when it starts again.
 const readAheadBytes = boundLogBytes / 2
 
 // firstUses is the number of lookups that may read more of a segment that the process did not write: one checks the
@@ -69,10 +69,12 @@ func (h histories) charge(read map[int64]bytesRead, due int64) error {
 		var sum bytesRead
 		for base, r := range left {
 			if one := h.of(base); one.unopened && r.index > 0 {
-				one.unopened, r.index, r.summary = false, 0, 0
+				one.unopened, r = false, bytesRead{log: r.log}
 				left[base] = r
 			}
-			sum = bytesRead{sum.log + r.log, sum.index + r.index, sum.summary + r.summary}
+			sum.log += r.log
+			sum.index += r.index - r.laterWindows
+			sum.summary += r.summary
 		}
 		if sum.log <= boundLogBytes+due && sum.index <= boundIndexBytes && sum.summary <= boundSummaryBytes {
 			return nil
@@ -151,6 +153,9 @@ func (m *lookupModel) checkLookup(q lookup, start int64, h histories) {
 		if q.read[s.base].log > 0 {
 			due += int64(s.corruptions) * readAheadBytes
 		}
+	}
+	if q.max {
+		due += readAheadBytes // a short scan decides whether to start from the index or from the summary
 	}
 	due += m.replayedBytes(q, h)
 	if err := h.charge(q.read, due); err != nil {

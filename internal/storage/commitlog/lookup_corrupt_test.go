@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"encoding/binary"
 	"errors"
 	"io/fs"
 	"os"
@@ -145,6 +146,10 @@ func (m *lookupModel) corruptBatch() {
 	must.Succeed(m.t, err)
 	data := m.readFile(name)
 	m.flipBit(data[b.pos+at:][:1])
+	next := b.pos + length + 4 + int64(binary.BigEndian.Uint32(data[b.pos+length:]))
+	if next > b.pos+b.size && slices.ContainsFunc(s.batches, func(later scannedBatch) bool { return later.pos == next }) {
+		return // lookups miss this until the scrub runs; see TestLengthThatJumpsOverBatches
+	}
 	m.overwrite(name, data)
 	if m.rng.IntN(2) == 0 {
 		must.Succeed(m.t, m.mem.Chtimes(filepath.Join(testDir, name), info.ModTime()))
