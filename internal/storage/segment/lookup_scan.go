@@ -71,7 +71,7 @@ func (l *timeLookup) scan(sc *scanner, r *scanRange) error {
 			}
 		}
 		if sc.Pos() < r.end && sc.End() > r.end {
-			// No intact batch crosses the end of a range. If this one is rejected, the scan continues with its true successor.
+			// No intact batch crosses the end of a range. If this one is rejected, the scan resumes after the corruption.
 			if _, err := sc.VerifyLast(); err != nil {
 				return err
 			}
