@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"maps"
 	"os"
@@ -105,7 +106,12 @@ func lookAround(t *testing.T, l *Log) {
 func checkKept(t *testing.T, mem *vfs.Mem, data []byte) {
 	var got []byte
 	all := files(t, mem, testDir)
-	for _, name := range slices.Sorted(maps.Keys(all)) { // a segment with a wide range of offsets is split
+	inLogOrder := func(a, b string) int { // the name of a cut-* file ends with a position, without leading zeros
+		segmentA, _, _ := strings.Cut(a, ".")
+		segmentB, _, _ := strings.Cut(b, ".")
+		return cmp.Or(cmp.Compare(segmentA, segmentB), cmp.Compare(len(a), len(b)), cmp.Compare(a, b))
+	}
+	for _, name := range slices.SortedFunc(maps.Keys(all), inLogOrder) { // a segment with a wide offset range is split
 		if strings.HasSuffix(name, layout.Log) || strings.HasPrefix(name, "cut-") {
 			got = append(got, all[name]...)
 		}
