@@ -7,6 +7,7 @@ import (
 	"errors"
 	"math"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -67,39 +68,76 @@ func TestLengthThatLeavesASummaryBlock(t *testing.T) {
 		w.lookUpRecent(t) // after this, lookups begin with the summary
 		w.setBatchSize(t, bad*size, size+jump)
 		w.expectLookup(t, w.acked[bad+1].ts)
-		if corrupt := w.log.CorruptRanges(); len(corrupt) != 1 || corrupt[0].From != bad || corrupt[0].To != bad+1 {
-			t.Errorf("corruption %+v", corrupt)
-		}
+		w.expectCorrupt(t, bad)
 	}
 }
 
 // A corrupt length that ends exactly at a later batch makes the batches in between look like a gap from compaction.
-func TestLengthThatJumpsOverBatches(t *testing.T) {
-	const batches, bad, skipped = 100, 46, 3 // the skipped batches end a block of the summary
-	for _, fetchFirst := range []bool{false, true} {
+func TestLengthThatEndsAtALaterBatch(t *testing.T) {
+	const batches, bad = 100, 46
+	for _, finder := range []string{"fetch", "scrub"} {
 		w, size := sparselyIndexedLog(t, batches)
 		w.closeAsKafka(t)
-		w.setBatchSize(t, bad*size, (1+skipped)*size)
+		w.setBatchSize(t, bad*size, 4*size)
 		must.Succeed(t, w.open())
-		w.lookUpRecent(t) // builds a summary from the headers
+		if finder == "scrub" {
+			scrubAll(t, w)
+		}
+		w.expectFetch(t, bad+1)
+		w.expectCorrupt(t, bad)
+	}
+}
 
-		if fetchFirst {
-			data, err := readBytes(w.log, bad+1, 1)
-			if h, _ := record.ParseHeader(data); err != nil || h.BaseOffset != bad+1 {
-				t.Fatalf("a fetch of offset %d returned offset %d, %v", bad+1, h.BaseOffset, err)
-			}
-		}
-		_, _, err := w.scrub(1 << 30)
-		must.Succeed(t, err)
-		if corrupt := w.log.CorruptRanges(); len(corrupt) != 1 || corrupt[0].From != bad || corrupt[0].To != bad+1 {
-			t.Fatalf("corruption %+v", corrupt)
-		}
-		for range 2 {
-			for _, r := range w.acked[bad+1:] {
-				w.expectLookup(t, r.ts)
-			}
-			must.Succeed(t, w.close(), w.open())
-		}
+// The four bytes before a batch and the start of its header look like a message of magic 0 with a huge offset, which
+// only an inactive segment can rule out.
+func TestLengthThatEndsAtAFalseMessage(t *testing.T) {
+	const batches, bad = 40, 32
+	cfg := DefaultConfig()
+	cfg.SegmentIndexBytes = 24_000
+	w := newTestLog(t, cfg)
+	must.Succeed(t, w.open())
+	for range batches {
+		appendOne(t, w, strings.Repeat("v", 2000))
+	}
+	size := int(must.Value(w.mem.Stat(segmentPath(0, layout.Log))).Size()) / batches
+	w.nowMs += minuteMs // a fetch does not verify recent batches
+	w.setBatchSize(t, bad*size, 5*size-4)
+	for offset := int64(bad + 1); offset < batches; offset++ {
+		w.expectLookup(t, w.acked[offset].ts)
+		w.expectFetch(t, offset)
+	}
+	w.expectCorrupt(t, bad)
+}
+
+// A summary that is built during an outage of the disk lacks batches that can be read again after a restart.
+func TestSummaryBuiltWhileSectorsWereUnreadable(t *testing.T) {
+	w, size := sparselyIndexedLog(t, 100)
+	w.closeAsKafka(t)
+	name := segmentPath(0, layout.Log)
+	data, modified := must.Value(vfs.ReadFile(w.mem, name)), must.Value(w.mem.Stat(name)).ModTime()
+	must.Succeed(t, w.open(), w.mem.FailReads(name, int64(46*size), 4096))
+	scrubAll(t, w)
+	must.Succeed(t, w.close())
+	w.overwrite(t, name, 0, data)
+	must.Succeed(t, w.mem.Chtimes(name, modified), w.open())
+	for _, r := range slices.Backward(w.acked) {
+		w.expectLookup(t, r.ts)
+	}
+}
+
+func (w *testLog) expectFetch(t *testing.T, offset int64) {
+	t.Helper()
+	data, err := readBytes(w.log, offset, 1)
+	if h, _ := record.ParseHeader(data); err != nil || h.BaseOffset != offset {
+		t.Fatalf("a fetch of offset %d returned offset %d, %v", offset, h.BaseOffset, err)
+	}
+}
+
+// expectCorrupt checks that the log knows of corruption at exactly one offset.
+func (w *testLog) expectCorrupt(t *testing.T, offset int64) {
+	t.Helper()
+	if corrupt := w.log.CorruptRanges(); len(corrupt) != 1 || corrupt[0].From != offset || corrupt[0].To != offset+1 {
+		t.Errorf("corruption %+v, want offset %d", corrupt, offset)
 	}
 }
 

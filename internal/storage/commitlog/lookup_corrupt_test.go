@@ -147,8 +147,8 @@ func (m *lookupModel) corruptBatch() {
 	data := m.readFile(name)
 	m.flipBit(data[b.pos+at:][:1])
 	next := b.pos + length + 4 + int64(binary.BigEndian.Uint32(data[b.pos+length:]))
-	if next > b.pos+b.size && slices.ContainsFunc(s.batches, func(later scannedBatch) bool { return later.pos == next }) {
-		return // lookups miss this until the scrub runs; see TestLengthThatJumpsOverBatches
+	if slices.ContainsFunc(s.batches, func(o scannedBatch) bool { return o.pos > b.pos && o.pos+o.size == next }) {
+		return // lookups can miss this corruption; see package segment
 	}
 	m.overwrite(name, data)
 	if m.rng.IntN(2) == 0 {

@@ -61,8 +61,9 @@
 //   - A base offset that moved within a gap left by compaction, and wrong leader epochs in adjacent batches. A
 //     partition's only replica also misses both fields in its last batch after a crash.
 //   - Until the scrub runs, a .log file that was replaced by another with the same size and modification time.
-//   - Until the scrub runs, a corrupt length that ends exactly at a later batch. Timestamp lookups and searches take
-//     the batches in between for a gap from compaction, but a fetch finds them.
+//   - Until a fetch or the scrub finds it, a corrupt length that ends exactly where a later batch ends. A scan of the
+//     headers takes the batches in between for a gap from compaction. If such a scan builds the summary, timestamp
+//     lookups and searches can miss those batches until the segment is repaired.
 //   - A time index entry that points to a later batch with the same timestamp, while its page has no checksum.
 //   - After a restart, a changed first offset or last stable offset in a transaction index, unless a seal covers it
 //     (the first and last 32 KiB) or the first offset contradicts the batches of the segment.

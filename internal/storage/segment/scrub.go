@@ -193,13 +193,6 @@ func (r *Recheck) finish(size int64) error {
 	s.checkMu.Lock()
 	defer s.checkMu.Unlock()
 	s.setVerified()
-	if r.summary == nil && size > smallLogBytes && s.Corrupt() {
-		// If the existing summary was built from the headers, it omits the batches that a corrupt length jumps over.
-		r.summary = summary.New(s.base)
-		if err := s.summarize(r.summary, 0, size, true); err != nil {
-			return err
-		}
-	}
 	if r.summary != nil {
 		if err := s.adoptSummary(r.summary, size); err != nil {
 			return err

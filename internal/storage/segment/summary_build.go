@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 	"math"
+	"slices"
 
 	"tidemark/internal/storage/format/batchlog"
 	"tidemark/internal/storage/index/summary"
@@ -25,7 +26,14 @@ func (s *Segment) adoptSummary(sum *summary.Summary, covered int64) error {
 
 // StoreSummary completes the summary file of a finished segment, and frees the summary's memory until it is needed.
 // Call it once the log has its final name and modification time.
-func (s *Segment) StoreSummary() { s.summary.store(s, s.Verified()) }
+//
+// The summary may lack the batches in unreadable sectors. A later process may be able to read them, so such a summary
+// stays in memory.
+func (s *Segment) StoreSummary() {
+	if !slices.ContainsFunc(s.knownCorruption(), Corruption.IsUnreadable) {
+		s.summary.store(s, s.Verified())
+	}
+}
 
 func (s *Segment) appendedSize() (int64, error) {
 	_, err := s.Size() // may ask the disk, so not under the lock

@@ -74,6 +74,16 @@ func (r *Reader) Next() bool {
 		return false
 	}
 	h := r.sc.Header()
+	if h.Magic < r.now.header.Magic {
+		// The last batch may have a corrupt length, because many bytes pass for the header of an older format.
+		if _, err := r.VerifyLast(); err != nil {
+			r.err = err
+			r.errPos = pos
+		}
+		if r.err != nil {
+			return false
+		}
+	}
 	if err := r.check(&h, pos); err != nil {
 		r.err = err
 		r.errPos = pos
