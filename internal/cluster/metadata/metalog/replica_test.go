@@ -3,6 +3,7 @@ package metalog
 import (
 	"errors"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
@@ -67,6 +68,17 @@ func TestInstalledSnapshotIsCommitted(t *testing.T) {
 				t.Errorf("epoch %d: got %+v in epoch %d, committed up to %d", epoch, got, c.LastEpoch(), c.Committed())
 			}
 		}
+	}
+}
+
+func TestInstallReplacesASnapshotThatIsGone(t *testing.T) {
+	disk := newDisk(t)
+	c := loadCopy(t, disk, 1)
+	must.Succeed(t, c.snapshot(), c.UseMemory(syscall.ENOSPC))
+	must.Succeed(t, disk.Remove(c.snapshotFile(c.LatestSnapshot())))
+	must.Succeed(t, c.install(1, 2, 2))
+	if got := c.Snapshots(); !slices.Equal(got, []SnapshotID{{3, 2}}) {
+		t.Errorf("snapshots %v", got)
 	}
 }
 

@@ -69,7 +69,12 @@ func (l *Log) dropOldest(now time.Time) error {
 	if _, err := l.segments().DeleteOldSegments(now); err != nil {
 		return err
 	}
-	if err := l.fs().Remove(l.snapshotFile(list[0])); !errors.Is(err, fs.ErrNotExist) {
+	return l.removeSnapshot(list[0])
+}
+
+// removeSnapshot accepts a missing file. An attempt to return to the disk may have renamed it as part of a corrupt log.
+func (l *Log) removeSnapshot(id SnapshotID) error {
+	if err := l.fs().Remove(l.snapshotFile(id)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

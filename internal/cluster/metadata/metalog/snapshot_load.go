@@ -49,7 +49,7 @@ func (l *Log) snapshotFile(id SnapshotID) string { return filepath.Join(l.dir, i
 func (l *Log) keepSnapshots(list []SnapshotID) error {
 	start := l.segments().StartOffset()
 	for len(list) > 0 && list[0].EndOffset < start {
-		if err := l.fs().Remove(l.snapshotFile(list[0])); err != nil {
+		if err := l.removeSnapshot(list[0]); err != nil {
 			return err
 		}
 		list = list[1:]

@@ -71,5 +71,5 @@ func (l *Log) replaceUrgent(newest SnapshotID) error {
 		return nil
 	}
 	l.setSnapshots(slices.Concat(list[:i], list[i+1:]), l.Start().EndOffset > 0)
-	return l.fs().Remove(l.snapshotFile(previous))
+	return l.removeSnapshot(previous)
 }
