@@ -57,6 +57,7 @@ type content struct {
 	metadata map[int64]segment.Metadata // by base offset
 	txns     segment.TxnSeal            // the last one
 	end      int64                      // length of the valid part
+	torn     bool                       // other bytes follow the valid part
 	entries  int                        // number of entries in the valid part, including obsolete ones
 }
 
@@ -89,7 +90,9 @@ func readFile(fsys vfs.FS, name string) (*content, error) {
 		return nil, err
 	}
 	data, err := vfs.ReadFile(fsys, name)
-	return decode(data), err
+	c := decode(data)
+	c.torn = c.end < int64(len(data))
+	return c, err
 }
 
 func decode(data []byte) *content {

@@ -211,10 +211,16 @@ func (s *Store) writeLocked(entries ...[]byte) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteAt(data, c.end)
+	if c.torn { // the outdated entries after a torn one must not become readable again
+		err = f.Truncate(c.end)
+	}
+	if err == nil {
+		_, err = f.WriteAt(data, c.end)
+	}
 	if err = errors.Join(err, f.Close()); err != nil {
 		return err
 	}
+	c.torn = false
 	c.end += int64(len(data))
 	c.entries += len(entries)
 	return nil
