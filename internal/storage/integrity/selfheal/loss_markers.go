@@ -38,6 +38,15 @@ func (r *LostRange) dropEnded() {
 	})
 }
 
+// resumedAt returns the offset of the producer's first batch between the previous lost range and this one, or else
+// FirstOffset. Even if the transaction continues across that range, a new one may in fact have begun with this batch.
+func (t *InterruptedTxn) resumedAt() int64 {
+	if t.earlier != nil && t.hasFreshRecords() {
+		return t.earlier.nextOffset
+	}
+	return t.FirstOffset
+}
+
 // placeMarkers sets the outcome of each transaction, and finds an offset for its marker. aborted is the stored
 // transaction index. The ranges must be handled in order.
 func (r *LostRange) placeMarkers(aborted []index.AbortedTxn, chosen map[int64]Outcome) error {
@@ -47,7 +56,7 @@ func (r *LostRange) placeMarkers(aborted []index.AbortedTxn, chosen map[int64]Ou
 	for _, t := range r.Transactions {
 		// An entry of the transaction index whose marker lies in the range proves an abort.
 		for _, a := range aborted {
-			if !t.Known && a.ProducerID == t.ProducerID && a.FirstOffset <= t.FirstOffset && r.First <= a.LastOffset &&
+			if !t.Known && a.ProducerID == t.ProducerID && a.FirstOffset <= t.resumedAt() && r.First <= a.LastOffset &&
 				a.LastOffset <= r.Last && !taken[a.LastOffset] {
 				t.Outcome = Abort
 				t.Known = true

@@ -158,6 +158,24 @@ func TestLostMarkerNeedsADecision(t *testing.T) {
 	}
 }
 
+// Two markers of a producer are lost, and the transaction index proves that the second was an abort.
+func TestContinuedTransactionMeetsALostAbort(t *testing.T) {
+	w := newTestLog(t, uncompacted())
+	must.Succeed(t, w.open())
+	for _, commit := range []bool{true, false, true} {
+		must.Value(w.append(w.batchOptions(0, record.None, true), kv{"k", value("v")}))
+		must.Succeed(t, w.end(0, commit))
+	}
+	must.Succeed(t, w.log.Roll())
+	w.corruptBatches(func(h record.Header) bool { return h.BaseOffset == 1 || h.BaseOffset == 3 })
+	c := w.consent()
+	c.Outcomes = map[int64]selfheal.Outcome{0: selfheal.Continue}
+	must.Succeed(t, w.accept(c))
+	if got := w.committed(); !slices.Equal(got, []int64{4}) {
+		t.Errorf("committed %v, want only offset 4", got)
+	}
+}
+
 func TestAcceptLossSurvivesPowerLoss(t *testing.T) {
 	for seed := range uint64(12) {
 		rng := rand.New(rand.NewPCG(seed, 1))
