@@ -32,20 +32,33 @@ func (w *testLog) lossSource() selfheal.Source {
 	return s
 }
 
-// consent agrees to a preview and its suggestions.
+// consent agrees to a preview and its suggestions. A choice can raise a question about a later transaction, so it
+// previews again until there is none.
 func (w *testLog) consent(sources ...selfheal.Source) selfheal.LossConsent {
 	w.t.Helper()
-	report, err := w.log.Restorer().PreviewLoss(w.t.Context(), sources, selfheal.LossConsent{})
-	must.Succeed(w.t, err)
-	c := selfheal.LossConsent{Offsets: report.Spans(), Outcomes: map[int64]selfheal.Outcome{}}
-	for _, lost := range report.Lost {
-		for _, t := range lost.Transactions {
-			if !t.Known && c.Outcomes[t.FirstOffset] == "" {
-				c.Outcomes[t.FirstOffset] = t.Outcome
+	c := selfheal.LossConsent{Outcomes: map[int64]selfheal.Outcome{}}
+	for chosen := -1; len(c.Outcomes) > chosen; {
+		chosen = len(c.Outcomes)
+		report, err := w.log.Restorer().PreviewLoss(w.t.Context(), sources, c)
+		must.Succeed(w.t, err)
+		c.Offsets = report.Spans()
+		for _, lost := range report.Lost {
+			for _, t := range lost.Transactions {
+				if !t.Known && c.Outcomes[t.FirstOffset] == "" {
+					c.Outcomes[t.FirstOffset] = t.Outcome
+				}
 			}
 		}
 	}
 	return c
+}
+
+// leavesTransactionOpen reports whether a preview suggests that a transaction continues although it sees no marker.
+func (w *testLog) leavesTransactionOpen(source selfheal.Source) bool {
+	report := must.Value(w.log.Restorer().PreviewLoss(w.t.Context(), []selfheal.Source{source}, selfheal.LossConsent{}))
+	return slices.ContainsFunc(report.Lost[len(report.Lost)-1].Transactions, func(t *selfheal.InterruptedTxn) bool {
+		return !t.Known && t.Outcome == selfheal.Continue && t.NextMarker == ""
+	})
 }
 
 func (w *testLog) accept(c selfheal.LossConsent, sources ...selfheal.Source) error {
@@ -80,6 +93,9 @@ func TestAcceptLossKeepsEverythingElse(t *testing.T) {
 			}
 			w.corruptBatches(func(h record.Header) bool { return lost[h.BaseOffset] || rng.IntN(15) == 0 })
 			peer.corruptBatches(func(h record.Header) bool { return lost[h.BaseOffset] })
+			if w.leavesTransactionOpen(peer.lossSource()) {
+				_ = w.repair(peer.source()) // restores the markers in later segments, but fails for the lost offsets
+			}
 			c := w.consent(peer.lossSource())
 			must.Succeed(t, w.accept(c, peer.lossSource()))
 			must.Succeed(t, w.repair(peer.source()))
