@@ -82,6 +82,7 @@ func TestLengthThatEndsAtALaterBatch(t *testing.T) {
 		must.Succeed(t, w.open())
 		if finder == "scrub" {
 			scrubAll(t, w)
+			w.expectLookup(t, w.acked[bad+1].ts)
 		}
 		w.expectFetch(t, bad+1)
 		w.expectCorrupt(t, bad)

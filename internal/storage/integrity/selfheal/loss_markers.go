@@ -38,10 +38,10 @@ func (r *LostRange) dropEnded() {
 	})
 }
 
-// resumedAt returns the offset of the producer's first batch between the previous lost range and this one, or else
-// FirstOffset. Even if the transaction continues across that range, a new one may in fact have begun with this batch.
+// resumedAt returns FirstOffset, unless the operator lets the transaction continue across the previous lost range. A
+// new transaction may then in fact have begun with the producer's next batch, so it returns the offset of that batch.
 func (t *InterruptedTxn) resumedAt() int64 {
-	if t.earlier != nil && t.hasFreshRecords() {
+	if t.earlier != nil && !t.earlier.Known && t.hasFreshRecords() {
 		return t.earlier.nextOffset
 	}
 	return t.FirstOffset

@@ -53,12 +53,15 @@ func (w *testLog) consent(sources ...selfheal.Source) selfheal.LossConsent {
 	return c
 }
 
-// leavesTransactionOpen reports whether a preview suggests that a transaction continues although it sees no marker.
+// leavesTransactionOpen reports whether a preview suggests that a transaction continues although it sees no marker,
+// which may be in a later corrupt range.
 func (w *testLog) leavesTransactionOpen(source selfheal.Source) bool {
 	report := must.Value(w.log.Restorer().PreviewLoss(w.t.Context(), []selfheal.Source{source}, selfheal.LossConsent{}))
-	return slices.ContainsFunc(report.Lost[len(report.Lost)-1].Transactions, func(t *selfheal.InterruptedTxn) bool {
+	last, corrupt := report.Lost[len(report.Lost)-1], w.log.CorruptRanges()
+	staysOpen := func(t *selfheal.InterruptedTxn) bool {
 		return !t.Known && t.Outcome == selfheal.Continue && t.NextMarker == ""
-	})
+	}
+	return corrupt[len(corrupt)-1].From > last.Last && slices.ContainsFunc(last.Transactions, staysOpen)
 }
 
 func (w *testLog) accept(c selfheal.LossConsent, sources ...selfheal.Source) error {
@@ -189,6 +192,29 @@ func TestContinuedTransactionMeetsALostAbort(t *testing.T) {
 	must.Succeed(t, w.accept(c))
 	if got := w.committed(); !slices.Equal(got, []int64{4}) {
 		t.Errorf("committed %v, want only offset 4", got)
+	}
+}
+
+// The commit at offset 2 is lost, and other transactions take the markers at offsets 2 and 4. The abort at offset 6
+// proves nothing about offset 1.
+func TestDeferredMarkerIsNoProofOfAnAbort(t *testing.T) {
+	w := newTestLog(t, uncompacted())
+	must.Succeed(t, w.open())
+	write := func(producer int64) {
+		must.Value(w.append(w.batchOptions(producer, record.None, true), kv{"k", value("v")}))
+	}
+	write(1)
+	write(0)
+	must.Succeed(t, w.end(0, true))
+	write(2)
+	must.Succeed(t, w.end(2, false))
+	write(0)
+	must.Succeed(t, w.end(0, false), w.end(1, true))
+	write(0)
+	must.Succeed(t, w.end(0, true), w.log.Roll())
+	w.corruptBatches(func(h record.Header) bool { return slices.Contains([]int64{2, 4, 6}, h.BaseOffset) })
+	if c := w.consent(); c.Outcomes[1] == "" {
+		t.Errorf("the operator is not asked about offset 1: %v", c.Outcomes)
 	}
 }
 
