@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -158,13 +159,18 @@ func TestBatchesAreSentWithoutWaiting(t *testing.T) {
 func (f *fixture) expectAcks(wantAcks []int16) {
 	want := f.fillSingly(12)
 	commits := f.Inject(kmsg.OffsetCommit, tidemarktest.Fault{})
+	var mu sync.Mutex
 	var acks []int16
 	f.Inject(kmsg.Produce, tidemarktest.Fault{Hook: func(_ context.Context, r *tidemarktest.Request) kmsg.Response {
+		mu.Lock()
+		defer mu.Unlock()
 		acks = append(acks, r.Body.(*kmsg.ProduceRequest).Acks)
 		return nil
 	}})
 	f.succeeds("")
 	f.expectTarget(want...)
+	mu.Lock()
+	defer mu.Unlock()
 	if !slices.Equal(acks, wantAcks) {
 		f.t.Errorf("the requests have the acks %v, want %v", acks, wantAcks)
 	}
