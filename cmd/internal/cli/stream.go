@@ -57,6 +57,14 @@ func (c *keptConn) Close() error {
 	return c.Conn.Close()
 }
 
+// SetDeadline is how a client that closes interrupts its connections. It may do so after its Close has returned.
+func (c *keptConn) SetDeadline(t time.Time) error {
+	if c.kept.Load() {
+		return nil
+	}
+	return c.Conn.SetDeadline(t)
+}
+
 // NewStream connects with the admin's settings. The caller closes the result.
 func (a *Admin) NewStream(ctx context.Context, address string, key kmsg.Key) (*Stream, error) {
 	idle, err := kgo.NewClient(a.connOptions...) // the library reveals its dialer only through a client
