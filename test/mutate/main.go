@@ -42,6 +42,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 )
 
 type options struct {
@@ -144,8 +145,7 @@ func testPackages(ctx context.Context, o *options) (selected []*mutant, err erro
 	if err != nil {
 		return nil, err
 	}
-	alive := make([][]*mutant, len(packages))
-	for i, p := range packages {
+	for _, p := range packages {
 		mutants, err := findMutants(p, imports)
 		if err != nil {
 			return nil, err
@@ -158,9 +158,6 @@ func testPackages(ctx context.Context, o *options) (selected []*mutant, err erro
 			if earlier := o.earlier[m.identity]; earlier != nil {
 				m.Reached, m.KilledBy = earlier.Reached, earlier.KilledBy
 			}
-			if m.KilledBy == "" {
-				alive[i] = append(alive[i], m)
-			}
 		}
 	}
 	if n := len(o.earlier) - len(selected); n > 0 {
@@ -169,11 +166,12 @@ func testPackages(ctx context.Context, o *options) (selected []*mutant, err erro
 	if o.list {
 		return selected, nil
 	}
-	return selected, runTests(ctx, o, packages, alive)
+	return selected, runTests(ctx, o, packages, selected)
 }
 
-// runTests runs the tests of packages[i] against mutants[i].
-func runTests(ctx context.Context, o *options, packages []goPackage, mutants [][]*mutant) error {
+// runTests runs the tests of each package against its own mutants. The tests of -also then run once, against the
+// survivors of all packages.
+func runTests(ctx context.Context, o *options, packages []goPackage, mutants []*mutant) error {
 	tmp, err := os.MkdirTemp("", "mutate")
 	if err != nil {
 		return err
@@ -183,12 +181,28 @@ func runTests(ctx context.Context, o *options, packages []goPackage, mutants [][
 	if err := copyTree(tree); err != nil {
 		return err
 	}
-	for i, p := range packages {
-		if len(mutants[i]) == 0 {
-			continue
+	test := func(dir string, candidates []*mutant) error {
+		alive := slices.DeleteFunc(slices.Clone(candidates), func(m *mutant) bool { return m.KilledBy != "" })
+		if len(alive) == 0 {
+			return nil
 		}
-		r := runner{options: o, tmp: tmp, tree: tree, mutants: mutants[i]}
-		if err := r.run(ctx, p); err != nil {
+		start := time.Now()
+		r := runner{options: o, tmp: tmp, tree: tree, mutants: alive}
+		if err := r.run(ctx, packages[0].Module.Path, dir); err != nil {
+			return err
+		}
+		fmt.Fprintf(os.Stderr, "mutate: the tests of %s killed %v in %v\n", dir, scoreOf(alive, ""),
+			time.Since(start).Round(time.Second))
+		return nil
+	}
+	own := byPackage(mutants)
+	for _, p := range packages {
+		if err := test(p.path(), own[p.path()]); err != nil {
+			return err
+		}
+	}
+	for _, dir := range o.also {
+		if err := test(dir, mutants); err != nil {
 			return err
 		}
 	}

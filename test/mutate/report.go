@@ -76,6 +76,16 @@ func scoreOf(mutants []*mutant, operator string) (s score) {
 	return s
 }
 
+// byPackage groups mutants by the directory of their package.
+func byPackage(mutants []*mutant) map[string][]*mutant {
+	packages := make(map[string][]*mutant)
+	for _, m := range mutants {
+		dir := filepath.Dir(m.File)
+		packages[dir] = append(packages[dir], m)
+	}
+	return packages
+}
+
 func printSurvivors(w io.Writer, mutants []*mutant) {
 	for _, m := range mutants {
 		if m.KilledBy != "" {
@@ -100,10 +110,7 @@ func printScores(w io.Writer, mutants []*mutant) error {
 		all := scoreOf(mutants, "")
 		fmt.Fprintf(table, "\t%v\t%.1f %%\n", all, all.percent())
 	}
-	packages := make(map[string][]*mutant)
-	for _, m := range mutants {
-		packages[filepath.Dir(m.File)] = append(packages[filepath.Dir(m.File)], m)
-	}
+	packages := byPackage(mutants)
 	for _, name := range slices.Sorted(maps.Keys(packages)) {
 		printRow(name, packages[name])
 	}

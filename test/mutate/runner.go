@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// A runner runs tests against the mutants of one package.
+// A runner runs the tests of one package against mutants.
 type runner struct {
 	*options
 	tmp, tree string
@@ -23,25 +23,20 @@ type runner struct {
 	mutants []*mutant
 }
 
-func (r *runner) run(ctx context.Context, p goPackage) error {
-	overlay, err := writeOverlay(r.tmp, p.Module.Path, r.mutants)
+func (r *runner) run(ctx context.Context, module, dir string) error {
+	overlay, err := writeOverlay(r.tmp, module, r.mutants)
 	if err != nil {
 		return err
 	}
-	for _, dir := range append([]string{p.path()}, r.also...) {
-		tests, err := r.build(dir, overlay)
-		if err != nil {
-			return err
-		}
-		if err := r.forEach(ctx, tests, measureBaseline); err != nil {
-			return err
-		}
-		slices.SortFunc(tests, func(a, b *test) int { return cmp.Compare(a.baseline.total(), b.baseline.total()) })
-		if err := r.forEach(ctx, tests, r.tryMutants); err != nil {
-			return err
-		}
+	tests, err := r.build(dir, overlay)
+	if err != nil {
+		return err
 	}
-	return nil
+	if err := r.forEach(ctx, tests, measureBaseline); err != nil {
+		return err
+	}
+	slices.SortFunc(tests, func(a, b *test) int { return cmp.Compare(a.baseline.total(), b.baseline.total()) })
+	return r.forEach(ctx, tests, r.tryMutants)
 }
 
 // build compiles the tests of the package in dir, and returns the selected ones.

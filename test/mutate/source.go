@@ -134,7 +134,7 @@ func writeOverlay(dir, module string, mutants []*mutant) (string, error) {
 	}
 	replace := make(map[string]string)
 	for file, mutants := range byFile {
-		replace[file.path] = filepath.Join(dir, filepath.Base(file.path))
+		replace[file.path] = filepath.Join(dir, strings.ReplaceAll(file.path, "/", "_"))
 		if err := os.WriteFile(replace[file.path], instrument(file, module, mutants), 0o600); err != nil {
 			return "", err
 		}
