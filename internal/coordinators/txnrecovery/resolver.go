@@ -224,8 +224,8 @@ func (r *Resolver) update(c *check, next stage) {
 }
 
 // resolve asks the coordinators about open transactions, and ends those that are hanging. It writes no marker on
-// incomplete evidence: if a coordinator that may know the producer has not responded, if the log has a hole, or if the
-// transaction has changed since it was read. Such a transaction is checked again.
+// incomplete evidence: if a coordinator that may know the producer has not responded, if the log awaits a repair, or if
+// the transaction has changed since it was read. Such a transaction is checked again.
 func (r *Resolver) resolve(checks []*check) {
 	producerIDs := make([]int64, len(checks))
 	for i, c := range checks {
@@ -250,7 +250,7 @@ func (r *Resolver) resolve(checks []*check) {
 			r.update(c, settled)
 		case d == live: // the previous leader may have acknowledged the marker, so that the coordinator sends no other
 			r.update(c, checking)
-		case awaitsRepair(c.replica), coordinatorMissing && view.unsupported:
+		case c.awaitsRepair(), coordinatorMissing && view.unsupported:
 			r.update(c, postponed)
 		case coordinatorMissing, d == unlisted, current != c.open:
 			r.update(c, checking)
@@ -263,10 +263,15 @@ func (r *Resolver) resolve(checks []*check) {
 	r.resolveFromHistory(searches, view)
 }
 
-// awaitsRepair reports whether a log has lost a range, which may include markers that another replica still has.
-func awaitsRepair(p *replica.Partition) bool {
-	log, err := p.Log()
-	return err == nil && log.HasHoles()
+// awaitsRepair reports whether the transaction's marker may be in a hole or a corrupt range, which another replica can
+// restore.
+func (c *check) awaitsRepair() bool {
+	log, err := c.replica.Log()
+	if err != nil {
+		return false
+	}
+	corrupt := log.CorruptRanges()
+	return log.HasHoles() || len(corrupt) > 0 && corrupt[len(corrupt)-1].To > c.open.FirstOffset
 }
 
 // end writes a marker. If that fails, the transaction stays open and is checked again.

@@ -16,8 +16,10 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/logview"
 	"tidemark/internal/storage/disk/filecache"
 	"tidemark/internal/storage/index"
+	"tidemark/internal/storage/jobs/scrub"
 	"tidemark/internal/storage/logdir"
 	"tidemark/record"
 	"tidemark/test/harness/eventually"
@@ -58,6 +60,7 @@ var (
 // fixture is a newly elected leader of dataPartition, in which openProducer has a transaction, and its coordinator.
 type fixture struct {
 	*Resolver
+	disk    *vfs.Mem
 	data    *replica.Partition
 	reads   atomic.Int64
 	written []coordinator.Marker
@@ -100,8 +103,8 @@ func newFixture(t *testing.T, stored ...[]txn.Value) *fixture {
 		must.Succeed(t, d.Replay(metadata.Record{Body: &metadata.PartitionRecord{TopicID: topicID, Leader: 1,
 			Replicas: []int32{1}, ISR: []int32{1}, Directories: []kafka.UUID{kafka.DirUnassigned}}}))
 	}
-	f, image := &fixture{}, d.Image()
-	replicas := replicasOf(t, faultfs.Wrap(vfs.NewMem(), f), image)
+	f, image := &fixture{disk: vfs.NewMem()}, d.Image()
+	replicas := replicasOf(t, faultfs.Wrap(f.disk, f), image)
 	f.data = must.Value(replicas.Partition(dataPartition.Topic, 0))
 	batch := record.NewBuilder(record.BuilderOptions{Transactional: true, ProducerID: openProducer.ID,
 		ProducerEpoch: openProducer.Epoch})
@@ -215,6 +218,25 @@ func TestAFailedSearchEndsNoTransaction(t *testing.T) {
 	askHistory.Handle(f.node.Mux, func(context.Context, historyRequest) ([]history, error) {
 		return nil, context.DeadlineExceeded
 	})
+	f.checkOnce()
+	if len(f.written) > 0 || len(f.unsettled()) != 1 {
+		t.Errorf("markers %+v, stages %v", f.written, f.tracked)
+	}
+}
+
+// The corrupt batch may be the commit marker, which another replica can still restore.
+func TestACorruptLogEndsNoTransaction(t *testing.T) {
+	f := newFixture(t, records(5, 1, txn.CompleteCommit))
+	batch := record.NewBuilder(record.DefaultBuilderOptions())
+	must.Succeed(t, batch.Append(1, nil, nil, nil))
+	must.Value(f.data.Append(batch.Bytes(), replica.AppendOptions{}))
+	log := must.Value(f.data.Log())
+	must.Succeed(t, log.Roll())
+	held := must.Value(log.Snapshot(logview.All))
+	defer held.Release()
+	first := held.Segments[0]
+	must.Succeed(t, f.disk.FlipBit(first.LogName(), must.Value(f.disk.Stat(first.LogName())).Size()-1, 0))
+	must.Succeed(t, scrub.Reread(log.Seals(), first.Recheck(), func(int) error { return nil }))
 	f.checkOnce()
 	if len(f.written) > 0 || len(f.unsettled()) != 1 {
 		t.Errorf("markers %+v, stages %v", f.written, f.tracked)
