@@ -87,12 +87,14 @@ func (r *LostRange) placeMarkers(aborted []index.AbortedTxn, chosen map[int64]Ou
 		for taken[free] {
 			free++
 		}
+		// The range held no marker, or only those of other transactions. That says nothing about an earlier range.
+		continues := (r.onlyData || certainMarkers == r.count()) && (t.earlier == nil || !t.earlier.deferred)
 		switch choice := chosen[t.FirstOffset]; {
 		case t.Known:
-		case !t.Ended && (r.onlyData || certainMarkers == r.count() || t.canDefer && free > r.Last):
-			// The range held no marker, or only those of other transactions, or the next lost range can take this one.
+		case !t.Ended && (continues || t.canDefer && free > r.Last):
 			t.Outcome = Continue
 			t.Known = true
+			t.deferred = !continues
 		case choice == Continue && t.Ended:
 			return refuseLoss("the transaction from offset %d has ended in the lost offsets, so it cannot continue; "+
 				"choose abort or commit", t.FirstOffset)

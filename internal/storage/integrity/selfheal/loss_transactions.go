@@ -44,6 +44,7 @@ type InterruptedTxn struct {
 	lastSequence     int32
 	earlier          *InterruptedTxn // the same transaction at the previous lost range
 	canDefer         bool            // a marker in the next lost range would have the same effect
+	deferred         bool            // this range has no room for the marker, so the next one must decide
 	nextOffset       int64           // of the producer's first batch after the range, or math.MaxInt64
 	markerOffset     int64           // of the marker to write, or -1
 }

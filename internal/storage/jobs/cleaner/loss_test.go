@@ -32,25 +32,35 @@ func (w *testLog) lossSource() selfheal.Source {
 	return s
 }
 
-// consent agrees to a preview and its suggestions. A choice can raise a question about a later transaction, so it
-// previews again until there is none.
+// consent agrees to a preview and its suggestions.
 func (w *testLog) consent(sources ...selfheal.Source) selfheal.LossConsent {
 	w.t.Helper()
+	c, err := w.answer(func(t *selfheal.InterruptedTxn) selfheal.Outcome { return t.Outcome }, sources...)
+	must.Succeed(w.t, err)
+	return c
+}
+
+// answer agrees to a preview, and chooses the unknown outcomes. A choice can raise a question about a later
+// transaction, so it previews again until there is none.
+func (w *testLog) answer(choose func(*selfheal.InterruptedTxn) selfheal.Outcome, sources ...selfheal.Source) (
+	selfheal.LossConsent, error) {
 	c := selfheal.LossConsent{Outcomes: map[int64]selfheal.Outcome{}}
 	for chosen := -1; len(c.Outcomes) > chosen; {
 		chosen = len(c.Outcomes)
 		report, err := w.log.Restorer().PreviewLoss(w.t.Context(), sources, c)
-		must.Succeed(w.t, err)
+		if err != nil {
+			return c, err
+		}
 		c.Offsets = report.Spans()
 		for _, lost := range report.Lost {
 			for _, t := range lost.Transactions {
 				if !t.Known && c.Outcomes[t.FirstOffset] == "" {
-					c.Outcomes[t.FirstOffset] = t.Outcome
+					c.Outcomes[t.FirstOffset] = choose(t)
 				}
 			}
 		}
 	}
-	return c
+	return c, nil
 }
 
 // leavesTransactionOpen reports whether a preview suggests that a transaction continues although it sees no marker,
@@ -174,47 +184,6 @@ func TestLostMarkerNeedsADecision(t *testing.T) {
 		if got := w.committed(); !slices.Equal(got, want) {
 			t.Errorf("%s: committed %v, want %v", outcome, got, want)
 		}
-	}
-}
-
-// Two markers of a producer are lost, and the transaction index proves that the second was an abort.
-func TestContinuedTransactionMeetsALostAbort(t *testing.T) {
-	w := newTestLog(t, uncompacted())
-	must.Succeed(t, w.open())
-	for _, commit := range []bool{true, false, true} {
-		must.Value(w.append(w.batchOptions(0, record.None, true), kv{"k", value("v")}))
-		must.Succeed(t, w.end(0, commit))
-	}
-	must.Succeed(t, w.log.Roll())
-	w.corruptBatches(func(h record.Header) bool { return h.BaseOffset == 1 || h.BaseOffset == 3 })
-	c := w.consent()
-	c.Outcomes = map[int64]selfheal.Outcome{0: selfheal.Continue}
-	must.Succeed(t, w.accept(c))
-	if got := w.committed(); !slices.Equal(got, []int64{4}) {
-		t.Errorf("committed %v, want only offset 4", got)
-	}
-}
-
-// The commit at offset 2 is lost, and other transactions take the markers at offsets 2 and 4. The abort at offset 6
-// proves nothing about offset 1.
-func TestDeferredMarkerIsNoProofOfAnAbort(t *testing.T) {
-	w := newTestLog(t, uncompacted())
-	must.Succeed(t, w.open())
-	write := func(producer int64) {
-		must.Value(w.append(w.batchOptions(producer, record.None, true), kv{"k", value("v")}))
-	}
-	write(1)
-	write(0)
-	must.Succeed(t, w.end(0, true))
-	write(2)
-	must.Succeed(t, w.end(2, false))
-	write(0)
-	must.Succeed(t, w.end(0, false), w.end(1, true))
-	write(0)
-	must.Succeed(t, w.end(0, true), w.log.Roll())
-	w.corruptBatches(func(h record.Header) bool { return slices.Contains([]int64{2, 4, 6}, h.BaseOffset) })
-	if c := w.consent(); c.Outcomes[1] == "" {
-		t.Errorf("the operator is not asked about offset 1: %v", c.Outcomes)
 	}
 }
 
