@@ -153,7 +153,6 @@ type consumerClient struct {
 	dead       bool
 	asked      int
 	full       bool // send all fields, because a response was lost
-	duplicated bool // the coordinator has handled a duplicate, whose response the client never sees
 	respond    string
 	takes      int // of what it has; of several that are in progress the last counts
 }
@@ -199,7 +198,6 @@ func (c *consumerClient) beat() {
 	r := &ConsumerHeartbeat{Group: "g", MemberID: c.memberID, Epoch: c.epoch, InstanceID: c.instanceID, ClientID: c.name,
 		RebalanceTimeoutMs: -1, NeedsMemberID: true}
 	now := fmt.Sprint(c.topics, c.owned())
-	c.full, c.duplicated = c.full || c.duplicated, false
 	if c.full {
 		r.RebalanceTimeoutMs = 60_000
 	}
@@ -220,22 +218,21 @@ func (c *consumerClient) beat() {
 	})
 }
 
-// request counts the response to a duplicate as missed, so the next heartbeat is a full one. The protocol sends a new
-// assignment only once, and relies on the client to notice that it has missed a response.
+// request turns a duplicate into a retry, as a real client makes one: it abandons the response to the first request,
+// and sends a full heartbeat. The protocol relies on that, because it sends a new assignment only once, and takes
+// partitions for revoked as soon as a request does not report them.
 func (c *consumerClient) request(r *ConsumerHeartbeat, done func(ConsumerResponse, error)) {
-	delivered := false
+	delivered, mine := false, c.asked
 	c.s.send(func() {
-		duplicate := delivered
-		delivered = true
-		c.duplicated = c.duplicated || duplicate
-		response, w, err := c.s.w.m.ConsumerHeartbeat(r)
-		respond := func(lost error) {
-			c.s.send(func() {
-				if !duplicate {
-					done(response, cmp.Or(err, lost))
-				}
-			})
+		if delivered && r.Epoch >= joiningEpoch {
+			if c.asked == mine && c.full {
+				c.beat()
+			}
+			return
 		}
+		delivered = true
+		response, w, err := c.s.w.m.ConsumerHeartbeat(r)
+		respond := func(lost error) { c.s.send(func() { done(response, cmp.Or(err, lost)) }) }
 		if w == nil {
 			respond(nil)
 			return
@@ -278,8 +275,12 @@ func (c *consumerClient) drop() {
 	clear(c.has)
 }
 
-// take gives up what it is not to have anymore, and takes the rest, at once or a little later.
+// take uses new partitions at once, so that each later heartbeat reports them. It may give up the others later.
 func (c *consumerClient) take(all []OwnedPartitions) {
+	for _, t := range all {
+		both := slices.Sorted(slices.Values(slices.Concat(c.has[t.TopicID], t.Partitions)))
+		c.has[t.TopicID] = slices.Compact(both)
+	}
 	c.takes++
 	mine := c.takes
 	c.s.after(c.s.rng.Int64N(2)*c.s.rng.Int64N(2000), func() {
