@@ -139,6 +139,12 @@ func (x *producerCheck) compareEntry(c *segmentCheck, aborted index.AbortedTxn, 
 		aborted.LastStableOffset = min(max(aborted.LastStableOffset, got.LastStableOffset),
 			x.markers.firstOpen(aborted.LastOffset+1))
 	}
+	if c.mayBeCompactedAway(got.FirstOffset, aborted.FirstOffset) {
+		aborted.FirstOffset = got.FirstOffset
+	}
+	if c.mayBeCompactedAway(got.LastStableOffset, aborted.LastStableOffset) {
+		aborted.LastStableOffset = got.LastStableOffset
+	}
 	if got != aborted && x.known {
 		what := fmt.Sprintf("invalid transaction index entry: entry %d is %s, but the log has %s", x.at, txnText(got),
 			txnText(aborted))
@@ -149,6 +155,12 @@ func (x *producerCheck) compareEntry(c *segmentCheck, aborted index.AbortedTxn, 
 		}
 	}
 	x.at++
+}
+
+// mayBeCompactedAway reports whether a transaction may really have begun at the stored offset, although the replay
+// has found a later one. A snapshot that was rebuilt from a compacted log lacks the batches that the cleaner removed.
+func (c *segmentCheck) mayBeCompactedAway(stored, replayed int64) bool {
+	return c.logCompacted && 0 <= stored && stored < min(replayed, c.base)
 }
 
 func txnText(t index.AbortedTxn) string {
@@ -297,7 +309,8 @@ func (x *producerCheck) producerDifference(c *segmentCheck, stored, replayed *pr
 	case storedLast.LastOffset != replayedLast.LastOffset || storedLast.OffsetDelta != replayedLast.OffsetDelta:
 		return fmt.Sprintf("last batch %d to %d, but the log has %d to %d", storedLast.BaseOffset(), storedLast.LastOffset,
 			replayedLast.BaseOffset(), replayedLast.LastOffset)
-	case stored.CurrentTxnFirstOffset != replayed.CurrentTxnFirstOffset && !txnForgotten:
+	case stored.CurrentTxnFirstOffset != replayed.CurrentTxnFirstOffset && !txnForgotten &&
+		!c.mayBeCompactedAway(stored.CurrentTxnFirstOffset, replayed.CurrentTxnFirstOffset):
 		return fmt.Sprintf("open transaction from %d, but the log has %d", stored.CurrentTxnFirstOffset,
 			replayed.CurrentTxnFirstOffset)
 	case stored.CoordinatorEpoch != replayed.CoordinatorEpoch && !markerForgotten:

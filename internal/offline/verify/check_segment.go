@@ -30,7 +30,8 @@ type segmentPlan struct {
 	snapshots []int64 // ascending
 	progress  func(bytes int64)
 
-	remote bool // a remote segment; its start and end snapshots may be from different replicas
+	remote       bool // a remote segment; its start and end snapshots may be from different replicas
+	logCompacted bool // the cleaner may have removed batches from the earlier segments
 }
 
 func (p *segmentPlan) last() bool { return p.nextBase < 0 }

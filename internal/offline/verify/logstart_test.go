@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tidemark/internal/kafka"
+	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/commitlog"
@@ -104,6 +105,31 @@ func TestRestartsAfterDeleteRecordsLeaveNoFindings(t *testing.T) {
 		}
 		if found := l.closeAndVerify(); len(found) > 0 {
 			t.Fatalf("seed %d, log start offset %d:\n%s", seed, l.StartOffset(), offlinetest.Texts(found))
+		}
+	}
+}
+
+// After the cleaner has removed offset 0, a rebuilt snapshot lets the transaction begin at offset 1.
+func TestSnapshotThatWasRebuiltFromACompactedLog(t *testing.T) {
+	for _, compacted := range []bool{false, true} {
+		l := newTxnLog(t)
+		l.write(7)
+		l.write(7)
+		must.Succeed(t, l.Roll())
+		l.write(8)
+		l.end(8, false)
+		l.end(7, false)
+		entries := must.Value(rawlog.ReadSnapshot(l.fs, txnLogDir, 2))
+		entries[0].CurrentTxnFirstOffset = 1
+		offlinetest.Replace(t, l.fs, txnLogDir+"/"+producerstate.SnapshotName(2), producerstate.EncodeSnapshot(entries))
+		if compacted {
+			must.Succeed(t, checkpoint.WriteOffsets(l.fs, "/data/"+checkpoint.CleanerOffsetFile,
+				checkpoint.Offsets{{Topic: "t"}: 2}))
+		}
+		found := l.closeAndVerify()
+		name := txnLogDir + "/" + layout.FileName(2, layout.TxnIndex)
+		if offlinetest.HasFinding(found, verify.TxnEntryWrong, name) == compacted {
+			t.Errorf("compacted %t:\n%s", compacted, offlinetest.Texts(found))
 		}
 	}
 }

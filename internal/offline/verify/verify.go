@@ -277,7 +277,7 @@ func (v *verifier) start(p *partitionCheck, wanted []int) {
 		plan := &segmentPlan{
 			fs: v.fs, target: p.target, base: f.Logs[at], nextBase: f.NextBase(at),
 			inUse: p.files.inUse, clean: p.closed(), epochs: p.files.epochs, snapshots: f.Snapshots,
-			progress: v.o.Progress, logStart: p.logCtx.StartOffset,
+			progress: v.o.Progress, logStart: p.logCtx.StartOffset, logCompacted: p.logCtx.compacted,
 		}
 		v.group.Go(func() error {
 			defer func() { p.left <- struct{}{} }()
