@@ -32,6 +32,7 @@ type storedBatch struct {
 	altered   []byte // nil unless a bit was flipped
 	nearGaps  bool   // compaction may have removed the batches beside it
 
+	lastOnAll         int64      // the last batch of the partition that all replicas had when this one was chosen
 	mayLoseCheckpoint bool       // another fault may destroy the replica's leader epoch checkpoint
 	plausibleEpochs   epochRange // the leader epochs that the other batches cannot prove wrong
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/cluster/replica"
+	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
@@ -25,12 +26,18 @@ func (s *overlap) chooseBatches() {
 			for _, b := range s.pickBatches(topic, int32(p), s.lossy, s.second) {
 				if s.rng.IntN(3) > 0 && (topic != trimmedTopic || b.offset >= s.known.ranges[topic].start) {
 					b.nearGaps = losesWholeBatches(topic)
+					b.lastOnAll = s.lastBatchOffset(b.node, topic, int32(p))
 					s.candidates[b.node] = append(s.candidates[b.node], b)
 				}
 			}
 		}
 	}
 	time.Sleep(cachedFor)
+}
+
+func (s *overlap) lastBatchOffset(n *Node, topic string, partition int32) int64 {
+	all := n.storedBatches(s.t, topic, partition)
+	return all[len(all)-1].offset
 }
 
 // losesWholeBatches reports whether compaction can leave gaps between the batches of a topic.
@@ -44,13 +51,34 @@ func (s *overlap) corrupt(n *Node) {
 	n.syncDisk()
 	for _, b := range s.candidates[n] {
 		if b.locate() {
-			pick(s.rng, []corruption{flipBit, flipBit, failReads})(s.injection, b)
+			corrupt := pick(s.rng, []corruption{flipBit, flipBit, failReads})
+			if n == s.second && b.sharesPageWithNewerBatch(s.t) {
+				corrupt = flipBit
+			}
+			corrupt(s.injection, b)
 			s.corrupted = append(s.corrupted, b)
 		}
 	}
 	if s.rng.IntN(3) > 0 {
 		s.provoke()
 	}
+}
+
+// sharesPageWithNewerBatch reports whether a failed read could also cost a batch that not all replicas have. Like the
+// kernel, a broker gives up a whole page.
+func (b *storedBatch) sharesPageWithNewerBatch(t testing.TB) bool {
+	content, err := vfs.ReadFile(b.node.FS, b.path)
+	must.Succeed(t, err)
+	const page = 4096
+	pageEnd := (int(b.pos) + len(b.intact) + page - 1) / page * page
+	for pos := int(b.pos); pos < pageEnd && pos+record.HeaderSize <= len(content); {
+		offset, _, size := batchAt(content[pos:])
+		if offset > b.lastOnAll {
+			return true
+		}
+		pos += size
+	}
+	return false
 }
 
 // locate finds a batch again after its log may have changed. It returns false if the batch is gone, or may just have
@@ -97,6 +125,7 @@ func (b *storedBatch) fetchFromReplica(ctx context.Context, t testing.TB) error 
 
 func (s *overlap) loseSegments() {
 	s.stopOrKill(s.lossy)
+	s.historyBeforeLoss = s.lossy.History()
 	for _, topic := range s.all {
 		for p := range s.assignments[topic] {
 			// The first segment of a tiered log is a documented limit.
