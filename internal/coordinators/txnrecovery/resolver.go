@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"math"
+	"slices"
 	"time"
 
 	"tidemark/internal/base/await"
@@ -14,6 +15,7 @@ import (
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/commitlog"
 )
 
 const (
@@ -250,9 +252,9 @@ func (r *Resolver) resolve(checks []*check) {
 			r.update(c, settled)
 		case d == live: // the previous leader may have acknowledged the marker, so that the coordinator sends no other
 			r.update(c, checking)
-		case c.awaitsRepair(), coordinatorMissing && view.unsupported:
+		case c.hasHoles(), coordinatorMissing && view.unsupported:
 			r.update(c, postponed)
-		case coordinatorMissing, d == unlisted, current != c.open:
+		case coordinatorMissing, d == unlisted, current != c.open, d != commit && c.markerMayBeCorrupt():
 			r.update(c, checking)
 		case d == search:
 			searches = append(searches, c)
@@ -263,15 +265,19 @@ func (r *Resolver) resolve(checks []*check) {
 	r.resolveFromHistory(searches, view)
 }
 
-// awaitsRepair reports whether the transaction's marker may be in a hole or a corrupt range, which another replica can
-// restore.
-func (c *check) awaitsRepair() bool {
+// hasHoles reports whether the log has lost a range, which may include markers that another replica still has.
+func (c *check) hasHoles() bool {
 	log, err := c.replica.Log()
-	if err != nil {
-		return false
-	}
-	corrupt := log.CorruptRanges()
-	return log.HasHoles() || len(corrupt) > 0 && corrupt[len(corrupt)-1].To > c.open.FirstOffset
+	return err == nil && log.HasHoles()
+}
+
+// markerMayBeCorrupt reports whether the transaction may have ended in a corrupt range. Until that is repaired, neither
+// an abort nor the marker of a later transaction may decide its outcome.
+func (c *check) markerMayBeCorrupt() bool {
+	log, err := c.replica.Log()
+	return err == nil && slices.ContainsFunc(log.CorruptRanges(), func(r commitlog.CorruptRange) bool {
+		return r.To > c.open.FirstOffset
+	})
 }
 
 // end writes a marker. If that fails, the transaction stays open and is checked again.
