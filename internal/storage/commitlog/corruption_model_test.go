@@ -20,7 +20,8 @@ import (
 // is given out twice, all other records are served, and Kafka's recovery would leave them.
 func TestCorruptionAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		m := &corruptionModel{testLog: newTestLog(t, smallConfig()), bad: make(map[int64]bool)}
+		m := &corruptionModel{testLog: newTestLog(t, smallConfig()), bad: map[int64]bool{},
+			badLength: map[int64]bool{}}
 		m.cfg.SegmentBytes = rapid.Int32Range(200, 2000).Draw(t, "segment.bytes")
 		m.cfg.FlushMessages = rapid.SampledFrom([]int64{1, 3, 1 << 62}).Draw(t, "flush.messages")
 		must := func(err error) {
@@ -62,8 +63,8 @@ func TestCorruptionAgainstModel(t *testing.T) {
 // corruptionModel is a log that knows which batches are bad.
 type corruptionModel struct {
 	*testLog
-	bad map[int64]bool
-	end int64 // of the offsets given out
+	bad, badLength map[int64]bool
+	end            int64 // of the offsets given out
 }
 
 // append checks that the offset is new.
@@ -87,6 +88,7 @@ func (m *corruptionModel) corruptOne(t *rapid.T) error {
 		return nil
 	}
 	m.bad[offset] = true
+	m.badLength[offset] = at < 12
 	entries, err := m.mem.ReadDir(testDir)
 	if err != nil {
 		return err
@@ -125,14 +127,16 @@ func positionOf(data []byte, offset int64) int {
 }
 
 // afterStart checks the end of the log. Only after a kill may it be lower, where bad batches at the end were not
-// durable: they may never have been whole.
+// durable: they may never have been whole. A length that points past the end of the file also looks like a torn write
+// if the next batch is bad too, because nothing then shows where its batch ends.
 func (m *corruptionModel) afterStart(durable int64) error {
 	end := m.log.EndOffset()
 	if end > m.end || end < durable {
 		return fmt.Errorf("the log ends at %d; offsets were given out up to %d, durable up to %d", end, m.end, durable)
 	}
+	looksTorn := m.bad[end] && m.badLength[end] && m.bad[end+1]
 	for offset := end; offset < m.end; offset++ {
-		if !m.bad[offset] {
+		if !m.bad[offset] && !looksTorn {
 			return fmt.Errorf("the log ends at %d, and the good record at %d is lost", end, offset)
 		}
 		delete(m.bad, offset)
