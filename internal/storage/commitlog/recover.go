@@ -22,6 +22,7 @@ func (l *loader) recoverSegments(segments []*segment.Segment, from int) ([]*segm
 	if err := l.countRecoveryBytes(segments[from:]); err != nil {
 		return nil, err
 	}
+	stored := l.readRollSnapshots(segments[min(from+1, len(segments)):])
 	results := make([]segment.RecoveryResult, len(segments))
 	lastGood := from
 	previousEnd := int64(-1)
@@ -43,6 +44,11 @@ func (l *loader) recoverSegments(segments []*segment.Segment, from int) ([]*segm
 		}
 		if results[i], err = l.recoverSegment(s, segments[:i], segments, limit); err != nil {
 			return nil, err
+		}
+		if i+1 < len(segments) && (s.Corrupt() || results[i].TailBytes > 0) {
+			if err := stored.restore(l, segments[i+1].BaseOffset()); err != nil {
+				return nil, err
+			}
 		}
 		previousEnd = results[i].NextOffset
 		if results[i].SizeBytes > 0 {
