@@ -157,10 +157,10 @@ func (x *producerCheck) compareEntry(c *segmentCheck, aborted index.AbortedTxn, 
 	x.at++
 }
 
-// mayBeCompactedAway reports whether a transaction may really have begun at the stored offset, although the replay
-// has found a later one. A snapshot that was rebuilt from a compacted log lacks the batches that the cleaner removed.
+// mayBeCompactedAway reports whether a transaction may really have begun at the stored offset, although the snapshot
+// at the segment's start has a later one. If that was rebuilt, it lacks the batches that the cleaner has removed.
 func (c *segmentCheck) mayBeCompactedAway(stored, replayed int64) bool {
-	return c.logCompacted && 0 <= stored && stored < min(replayed, c.base)
+	return c.logCompacted && 0 <= stored && stored < replayed && replayed < c.base
 }
 
 func txnText(t index.AbortedTxn) string {

@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/format/producerstate"
+	"tidemark/internal/storage/index"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
@@ -131,6 +132,24 @@ func TestSnapshotThatWasRebuiltFromACompactedLog(t *testing.T) {
 		if offlinetest.HasFinding(found, verify.TxnEntryWrong, name) == compacted {
 			t.Errorf("compacted %t:\n%s", compacted, offlinetest.Texts(found))
 		}
+	}
+}
+
+func TestEntryThatCoversEarlierCommitsOfACompactedLog(t *testing.T) {
+	l := newTxnLog(t)
+	l.write(7)
+	l.end(7, true)
+	must.Succeed(t, l.Roll())
+	l.write(7)
+	l.end(7, false)
+	must.Succeed(t, l.Roll())
+	must.Succeed(t, checkpoint.WriteOffsets(l.fs, "/data/"+checkpoint.CleanerOffsetFile,
+		checkpoint.Offsets{{Topic: "t"}: 2}))
+	name := txnLogDir + "/" + layout.FileName(2, layout.TxnIndex)
+	offlinetest.Replace(t, l.fs, name, index.EncodeTxns([]index.AbortedTxn{
+		{ProducerID: 7, FirstOffset: 0, LastOffset: 3, LastStableOffset: 4}}))
+	if found := l.closeAndVerify(); !offlinetest.HasFinding(found, verify.TxnEntryWrong, name) {
+		t.Errorf("found:\n%s", offlinetest.Texts(found))
 	}
 }
 
