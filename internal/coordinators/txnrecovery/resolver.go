@@ -276,7 +276,7 @@ func (c *check) hasHoles() bool {
 func (c *check) markerMayBeCorrupt() bool {
 	log, err := c.replica.Log()
 	return err == nil && slices.ContainsFunc(log.CorruptRanges(), func(r commitlog.CorruptRange) bool {
-		return r.To > c.open.FirstOffset
+		return max(r.From, c.open.FirstOffset) < r.To
 	})
 }
 
