@@ -22,7 +22,10 @@ func (l *loader) recoverSegments(segments []*segment.Segment, from int) ([]*segm
 	if err := l.countRecoveryBytes(segments[from:]); err != nil {
 		return nil, err
 	}
-	stored := l.readRollSnapshots(segments[min(from+1, len(segments)):])
+	rolled, err := l.readRolledStates(segments[from:])
+	if err != nil {
+		return nil, err
+	}
 	results := make([]segment.RecoveryResult, len(segments))
 	lastGood := from
 	previousEnd := int64(-1)
@@ -32,7 +35,6 @@ func (l *loader) recoverSegments(segments []*segment.Segment, from int) ([]*segm
 		// one.
 		if previousEnd >= 0 && s.BaseOffset() < previousEnd {
 			l.o.Logger.Warn("a segment overlaps the previous segment", "segment", s.BaseOffset(), "end", previousEnd)
-			var err error
 			if segments, err = l.setAsideFrom(segments, i); err != nil {
 				return nil, err
 			}
@@ -45,8 +47,8 @@ func (l *loader) recoverSegments(segments []*segment.Segment, from int) ([]*segm
 		if results[i], err = l.recoverSegment(s, segments[:i], segments, limit); err != nil {
 			return nil, err
 		}
-		if i+1 < len(segments) && (s.Corrupt() || results[i].TailBytes > 0) {
-			if err := stored.restore(l, segments[i+1].BaseOffset()); err != nil {
+		if state, found := rolled[s]; found && (s.Corrupt() || results[i].TailBytes > 0) {
+			if err := l.restoreSnapshot(segments[i+1].BaseOffset(), state); err != nil {
 				return nil, err
 			}
 		}
@@ -55,7 +57,11 @@ func (l *loader) recoverSegments(segments []*segment.Segment, from int) ([]*segm
 			lastGood = i
 		}
 	}
-	return l.endRecovery(segments, results, from, lastGood)
+	segments, err = l.endRecovery(segments, results, from, lastGood)
+	for i := from; i+1 < len(segments) && err == nil; i++ {
+		err = restoreAborted(segments[i], rolled[segments[i]])
+	}
+	return segments, err
 }
 
 // recoverLastRoll rewrites the files of the roll that began segments[from]. Recovery does not derive them again, but

@@ -182,7 +182,7 @@ func TestGapBeforeTheLastBatchStaysIfTheShutdownSnapshotConfirmsIt(t *testing.T)
 }
 
 // The abort marker at offset 3 ends its segment, and the one at offset 8 begins it.
-func TestRecoveryKeepsTheSnapshotAfterACorruptMarker(t *testing.T) {
+func TestRecoveryKeepsTheOutcomeOfACorruptMarker(t *testing.T) {
 	for base, marker := range map[int64]int64{0: 3, 8: 8} {
 		r := stoppedReplica(t)
 		want := files(t, r.mem, testDir)
@@ -194,7 +194,8 @@ func TestRecoveryKeepsTheSnapshotAfterACorruptMarker(t *testing.T) {
 			t.Errorf("marker %d: last stable offset %d, want 15", marker, stable)
 		}
 		got := files(t, r.mem, testDir)
-		for _, name := range []string{layout.FileName(12, layout.Snapshot), layout.FileName(12, layout.TxnIndex)} {
+		for _, name := range []string{layout.FileName(base, layout.TxnIndex), layout.FileName(12, layout.Snapshot),
+			layout.FileName(12, layout.TxnIndex)} {
 			if got[name] != want[name] || want[name] == "" {
 				t.Errorf("marker %d: %s has changed", marker, name)
 			}

@@ -160,7 +160,7 @@ func (s *Segment) logTxnRebuild(reason string) {
 // RewriteAborted atomically and durably replaces the entries of the transaction index. If the segment is active, only
 // the writer may call it.
 func (s *Segment) RewriteAborted(txns []index.AbortedTxn) error {
-	s.logTxnRebuild("an earlier segment was repaired")
+	s.logTxnRebuild("it was derived from a corrupt log")
 	draft, err := s.draftTxns(txns)
 	if err != nil {
 		return err

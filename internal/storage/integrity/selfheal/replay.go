@@ -116,21 +116,13 @@ func (p *replay) check(v *logview.Snapshot, i int) (isCorrupt bool, err error) {
 		if state.Segment == v.Active() { // the replay ends here, and would miss the entries of later appends
 			from = 0
 		}
-		state.Aborted = slices.Concat(derived[:countBelow(derived, from)], stored[countBelow(stored, from):])
+		state.Aborted = slices.Concat(derived[:index.CountBelow(derived, from)], stored[index.CountBelow(stored, from):])
 	}
 	// Until the snapshot is corrected, a concurrent rebuild can derive wrong entries from it. Replacing the index
 	// overrides such a rebuild, even one that is still running.
 	atRisk := state.Snapshot != nil && p.abortEnd > p.base && len(corrupt) == 0
 	state.Reindex = atRisk || !slices.Equal(state.Aborted, stored)
 	return len(corrupt) > 0, nil
-}
-
-// countBelow returns the number of transactions whose marker is below an offset.
-func countBelow(txns []index.AbortedTxn, offset int64) int {
-	n, _ := slices.BinarySearchFunc(txns, offset, func(t index.AbortedTxn, offset int64) int {
-		return cmp.Compare(t.LastOffset, offset)
-	})
-	return n
 }
 
 // scan replays the current segment up to a position.
@@ -173,7 +165,7 @@ func (p *replay) apply(h record.Header, entry []byte, stored []index.AbortedTxn)
 		t.FirstOffset = completed.FirstOffset
 		t.LastStableOffset = lastStable
 	}
-	if rest := stored[countBelow(stored, h.LastOffset):]; len(rest) > 0 {
+	if rest := stored[index.CountBelow(stored, h.LastOffset):]; len(rest) > 0 {
 		switch old := rest[0]; {
 		case old.LastOffset != t.LastOffset || old.ProducerID != t.ProducerID:
 			// The stored index has no entry for this marker.
