@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"errors"
 	"time"
 
 	"tidemark/internal/coordinators/group"
@@ -107,7 +106,7 @@ func (s *shareShard) writeLater(k sharestate.Key, decide func(sharestate.Key) *s
 
 // retryOnError restarts the timers if a snapshot or pruning failed. It may be called from any goroutine.
 func (s *shareShard) retryOnError(err error) {
-	if err == nil || errors.Is(err, ErrNotCoordinator) {
+	if err == nil {
 		return
 	}
 	s.c.runtime.o.Logger.Debug("share state maintenance failed", "partition", s.env.Partition(), "error", err)

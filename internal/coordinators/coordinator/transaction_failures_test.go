@@ -128,15 +128,18 @@ func TestMarkerResponseToAnEarlierCoordinatorIsIgnored(t *testing.T) {
 	w.expectState(txn.CompleteCommit)
 }
 
+// A broker that tries to step aside rejects appends as if it did not lead, and may then stay the leader.
 func TestCompleteRecordIsRetried(t *testing.T) {
-	w, p := openTransaction(t)
-	markers := w.holdMarkers()
-	w.commit(p).expect(t, nil)
-	w.log.reject = replica.ErrNotEnoughReplicas
-	markers.respond([]error{nil})
-	w.expectState(txn.PrepareCommit)
-	w.log.reject = nil
-	w.expectState(txn.CompleteCommit)
+	for _, cause := range []error{replica.ErrNotEnoughReplicas, replica.ErrNotLeader} {
+		w, p := openTransaction(t)
+		markers := w.holdMarkers()
+		w.commit(p).expect(t, nil)
+		w.log.reject = cause
+		markers.respond([]error{nil})
+		w.expectState(txn.PrepareCommit)
+		w.log.reject = nil
+		w.expectState(txn.CompleteCommit)
+	}
 }
 
 func TestTransactionCompletesAfterItsTopicIsDeleted(t *testing.T) {

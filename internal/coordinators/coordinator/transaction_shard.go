@@ -236,12 +236,16 @@ func (s *transactionShard) complete(id string) {
 	s.env.Do(id, func() *Write { return s.write(s.machine.Complete(id)) }, func(err error) { s.retryOnError(id, err) })
 }
 
-// retryOnError schedules another attempt to complete a transaction, unless the write succeeded or this broker is no
-// longer the coordinator.
+// retryOnError schedules another attempt to complete a transaction if a write has failed. That includes
+// ErrNotCoordinator, because a broker that tries to step aside may stay the leader. Any goroutine may call it.
 func (s *transactionShard) retryOnError(id string, err error) {
-	if err != nil && !errors.Is(err, ErrNotCoordinator) {
-		s.retry(id)
+	if err == nil {
+		return
 	}
+	s.env.Do(id, func() *Write {
+		s.retry(id)
+		return nil
+	}, nil)
 }
 
 func (s *transactionShard) retry(id string) {
