@@ -70,6 +70,7 @@ func (s *injection) advanceClock() {
 	}
 	c.compactsUnevenly, c.clockWasAhead = true, true
 	s.node.SetClockOffset(8 * 24 * time.Hour)
+	c.recordMetadata(t) // a controller can now expire its metadata log, which may be the only copy
 	s.after = func() {
 		for _, w := range s.workloads() {
 			c.MakeLeader(t, w.Topic, s.node)
