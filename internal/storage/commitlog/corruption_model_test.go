@@ -52,8 +52,10 @@ func TestCorruptionAgainstModel(t *testing.T) {
 				if m.clean {
 					durable = m.end
 				}
+				segments, err := m.baseOffsets()
+				must(err)
 				must(m.open())
-				must(m.afterStart(durable))
+				must(m.afterStart(durable, segments))
 			},
 			"": func(*rapid.T) { must(m.checkAll()) },
 		})
@@ -89,15 +91,12 @@ func (m *corruptionModel) corruptOne(t *rapid.T) error {
 	}
 	m.bad[offset] = true
 	m.badLength[offset] = at < 12
-	entries, err := m.mem.ReadDir(testDir)
+	segments, err := m.baseOffsets()
 	if err != nil {
 		return err
 	}
-	for _, e := range entries {
-		if _, kind, ok := layout.ParseFile(e.Name()); !ok || kind != layout.Log {
-			continue
-		}
-		name := filepath.Join(testDir, e.Name())
+	for _, base := range segments {
+		name := filepath.Join(testDir, layout.FileName(base, layout.Log))
 		data, err := vfs.ReadFile(m.mem, name)
 		if err != nil {
 			return err
@@ -115,6 +114,17 @@ func (m *corruptionModel) corruptOne(t *rapid.T) error {
 	return nil
 }
 
+// baseOffsets lists the segments of a log that is not open, in order.
+func (m *corruptionModel) baseOffsets() (bases []int64, err error) {
+	entries, err := m.mem.ReadDir(testDir)
+	for _, e := range entries {
+		if base, _, ok := layout.ParseFile(e.Name()); ok && e.Name() == layout.FileName(base, layout.Log) {
+			bases = append(bases, base)
+		}
+	}
+	return bases, err
+}
+
 // positionOf finds the intact batch of an offset; −1 when there is none.
 func positionOf(data []byte, offset int64) int {
 	for pos := range data {
@@ -127,14 +137,13 @@ func positionOf(data []byte, offset int64) int {
 }
 
 // afterStart checks the end of the log. Only after a kill may it be lower, where bad batches at the end were not
-// durable: they may never have been whole. A length that points past the end of the file also looks like a torn write
-// if the next batch is bad too, because nothing then shows where its batch ends.
-func (m *corruptionModel) afterStart(durable int64) error {
+// durable: they may never have been whole. segments has the base offsets from before the start.
+func (m *corruptionModel) afterStart(durable int64, segments []int64) error {
 	end := m.log.EndOffset()
 	if end > m.end || end < durable {
 		return fmt.Errorf("the log ends at %d; offsets were given out up to %d, durable up to %d", end, m.end, durable)
 	}
-	looksTorn := m.bad[end] && m.badLength[end] && m.bad[end+1]
+	looksTorn := m.looksTorn(end, segments)
 	for offset := end; offset < m.end; offset++ {
 		if !m.bad[offset] && !looksTorn {
 			return fmt.Errorf("the log ends at %d, and the good record at %d is lost", end, offset)
@@ -145,6 +154,21 @@ func (m *corruptionModel) afterStart(durable int64) error {
 	m.end = end
 	m.point = m.log.RecoveryPoint() // as written when all logs are loaded
 	return nil
+}
+
+// looksTorn reports whether the batch at an offset has a corrupt length and is followed only by bad batches in its
+// segment. Nothing then shows where it ends.
+func (m *corruptionModel) looksTorn(offset int64, segments []int64) bool {
+	segmentEnd := m.end
+	if i, _ := slices.BinarySearch(segments, offset+1); i < len(segments) {
+		segmentEnd = segments[i]
+	}
+	for later := offset; later < segmentEnd; later++ {
+		if !m.bad[later] {
+			return false
+		}
+	}
+	return m.badLength[offset] && offset+1 < segmentEnd
 }
 
 // checkAll reads everything, and asks what Kafka's recovery would leave if the broker was killed now.

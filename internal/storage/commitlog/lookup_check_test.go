@@ -152,6 +152,7 @@ func (m *lookupModel) checkLookup(q lookup, start int64, h histories) {
 	for _, s := range m.truth.segments {
 		if q.read[s.base].log > 0 {
 			due += int64(s.corruptions) * readAheadBytes
+			due += s.beforeOlderMagic // only their checksums rule out that their lengths are corrupt
 		}
 	}
 	if q.max {

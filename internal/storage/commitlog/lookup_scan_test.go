@@ -25,6 +25,8 @@ type scannedSegment struct {
 	hash        uint64         // of the file
 	batches     []scannedBatch // the good ones
 	corruptions int            // runs of other bytes
+	// beforeOlderMagic is the size of the good batches that are followed by what passes for a message of magic 0 or 1.
+	beforeOlderMagic int64
 }
 
 type scannedBatch struct {
@@ -97,6 +99,9 @@ func (l *scannedLog) scanSegment(base int64, data []byte) (scannedSegment, error
 					return s, err
 				}
 				s.batches = append(s.batches, scannedBatch{int64(pos), int64(len(entry)), h.BaseOffset, h.LastOffset, records})
+				if following, _, _, err := record.NextEntry(data[pos+len(entry):]); err == nil && following.Magic < 2 {
+					s.beforeOlderMagic += int64(len(entry))
+				}
 				pos, next, inCorruption = pos+len(entry)-1, h.NextOffset(), false
 				continue
 			}
