@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -22,10 +23,8 @@ func (l *loader) recoverSegments(segments []*segment.Segment, from int) ([]*segm
 	if err := l.countRecoveryBytes(segments[from:]); err != nil {
 		return nil, err
 	}
-	rolled, err := l.readRolledStates(segments[from:])
-	if err != nil {
-		return nil, err
-	}
+	l.deferRolledSnapshots(segments[from:])
+	storedAborted := map[*segment.Segment][]index.AbortedTxn{} // of the corrupt segments
 	results := make([]segment.RecoveryResult, len(segments))
 	lastGood := from
 	previousEnd := int64(-1)
@@ -35,6 +34,7 @@ func (l *loader) recoverSegments(segments []*segment.Segment, from int) ([]*segm
 		// one.
 		if previousEnd >= 0 && s.BaseOffset() < previousEnd {
 			l.o.Logger.Warn("a segment overlaps the previous segment", "segment", s.BaseOffset(), "end", previousEnd)
+			var err error
 			if segments, err = l.setAsideFrom(segments, i); err != nil {
 				return nil, err
 			}
@@ -44,11 +44,16 @@ func (l *loader) recoverSegments(segments []*segment.Segment, from int) ([]*segm
 		if err != nil {
 			return nil, err
 		}
+		stored, err := l.takeRolledState(segments, i)
+		if err != nil {
+			return nil, err
+		}
 		if results[i], err = l.recoverSegment(s, segments[:i], segments, limit); err != nil {
 			return nil, err
 		}
-		if state, found := rolled[s]; found && (s.Corrupt() || results[i].TailBytes > 0) {
-			if err := l.restoreSnapshot(segments[i+1].BaseOffset(), state); err != nil {
+		if stored != nil && (s.Corrupt() || results[i].TailBytes > 0) {
+			storedAborted[s] = stored.aborted
+			if err := l.restoreSnapshot(segments[i+1].BaseOffset(), stored.producers); err != nil {
 				return nil, err
 			}
 		}
@@ -57,9 +62,9 @@ func (l *loader) recoverSegments(segments []*segment.Segment, from int) ([]*segm
 			lastGood = i
 		}
 	}
-	segments, err = l.endRecovery(segments, results, from, lastGood)
+	segments, err := l.endRecovery(segments, results, from, lastGood)
 	for i := from; i+1 < len(segments) && err == nil; i++ {
-		err = restoreAborted(segments[i], rolled[segments[i]])
+		err = restoreAborted(segments[i], storedAborted[segments[i]])
 	}
 	return segments, err
 }

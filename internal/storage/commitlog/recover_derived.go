@@ -18,29 +18,33 @@ type rolledState struct {
 	producers []producerstate.Entry // at the end of the segment
 }
 
-// readRolledStates returns the states of the segments that have an intact snapshot at their end. It returns none for
-// the only replica of a partition: an unsynced index may lack an abort that the snapshot includes, and only a log that
-// awaits a repair delays the reads that depend on it.
-func (l *loader) readRolledStates(segments []*segment.Segment) (map[*segment.Segment]rolledState, error) {
-	states := map[*segment.Segment]rolledState{}
-	for i := 0; i+1 < len(segments) && l.o.canRefetch(); i++ {
-		producers, found := producerstate.ReadSnapshot(l.o.FS, l.Dir(), segments[i+1].BaseOffset())
-		if !found {
-			continue
-		}
-		aborted, err := segments[i].StoredAborted()
-		if err != nil {
-			return nil, err
-		}
-		states[segments[i]] = rolledState{aborted, producers}
+// deferRolledSnapshots keeps the recovery of one segment from deleting the snapshots at the ends of the others.
+func (l *loader) deferRolledSnapshots(segments []*segment.Segment) {
+	for i := 1; i < len(segments); i++ {
+		l.writer.producers.DetachSnapshot(segments[i].BaseOffset())
 	}
-	return states, nil
+}
+
+// takeRolledState reads the state of segment i, and deletes the snapshot at its end. The state is nil unless that
+// snapshot is intact. It is also nil for the only replica of a partition: an unsynced index may lack an abort that the
+// snapshot includes, and only a log that awaits a repair delays the reads that depend on it.
+func (l *loader) takeRolledState(segments []*segment.Segment, i int) (*rolledState, error) {
+	if i+1 == len(segments) {
+		return nil, nil
+	}
+	next := segments[i+1].BaseOffset()
+	producers, intact := producerstate.ReadSnapshot(l.o.FS, l.Dir(), next)
+	if err := l.writer.producers.DeleteSnapshot(next); err != nil || !intact || !l.o.canRefetch() {
+		return nil, err
+	}
+	aborted, err := segments[i].StoredAborted()
+	return &rolledState{aborted, producers}, err
 }
 
 // restoreSnapshot lets the recovery of the segment at the offset next continue from the stored producer state.
-func (l *loader) restoreSnapshot(next int64, state rolledState) error {
+func (l *loader) restoreSnapshot(next int64, producers []producerstate.Entry) error {
 	l.writer.producers.DropSavepoints()
-	if err := l.writer.producers.AddSnapshot(next, producerstate.EncodeSnapshot(state.producers)); err != nil {
+	if err := l.writer.producers.AddSnapshot(next, producerstate.EncodeSnapshot(producers)); err != nil {
 		return err
 	}
 	return producerstate.SyncSnapshot(l.o.FS, l.Dir(), next)
@@ -48,7 +52,7 @@ func (l *loader) restoreSnapshot(next int64, state rolledState) error {
 
 // restoreAborted prefers the stored entries from the first corruption of s on. The derived ones still count after the
 // last of them, because the stored index may be incomplete.
-func restoreAborted(s *segment.Segment, state rolledState) error {
+func restoreAborted(s *segment.Segment, stored []index.AbortedTxn) error {
 	corrupt := s.Corruption()
 	if len(corrupt) == 0 {
 		return nil
@@ -58,11 +62,15 @@ func restoreAborted(s *segment.Segment, state rolledState) error {
 		return err
 	}
 	from := corrupt[0].From
-	stored := state.aborted[index.CountBelow(state.aborted, from):]
+	stored = stored[index.CountBelow(stored, from):]
 	if len(stored) == 0 {
 		return nil
 	}
 	before := derived[:index.CountBelow(derived, from)]
 	after := derived[index.CountBelow(derived, stored[len(stored)-1].LastOffset+1):]
-	return s.RewriteAborted(slices.Concat(before, stored, after))
+	merged := slices.Concat(before, stored, after)
+	if slices.Equal(merged, derived) {
+		return nil
+	}
+	return s.RewriteAborted(merged)
 }

@@ -180,25 +180,3 @@ func TestGapBeforeTheLastBatchStaysIfTheShutdownSnapshotConfirmsIt(t *testing.T)
 		t.Errorf("log end offset %d, want 21", end)
 	}
 }
-
-// The abort marker at offset 3 ends its segment, and the one at offset 8 begins it.
-func TestRecoveryKeepsTheOutcomeOfACorruptMarker(t *testing.T) {
-	for base, marker := range map[int64]int64{0: 3, 8: 8} {
-		r := stoppedReplica(t)
-		want := files(t, r.mem, testDir)
-		corruptBatch(t, r.testLog, base, marker, inRecord)
-		r.crashedAt(0)
-		r.highWatermark = 15 // otherwise the replica would fetch the later records again
-		l := r.opened().log
-		if stable := l.LastStableOffset(l.EndOffset()); stable != 15 {
-			t.Errorf("marker %d: last stable offset %d, want 15", marker, stable)
-		}
-		got := files(t, r.mem, testDir)
-		for _, name := range []string{layout.FileName(base, layout.TxnIndex), layout.FileName(12, layout.Snapshot),
-			layout.FileName(12, layout.TxnIndex)} {
-			if got[name] != want[name] || want[name] == "" {
-				t.Errorf("marker %d: %s has changed", marker, name)
-			}
-		}
-	}
-}

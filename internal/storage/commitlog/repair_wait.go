@@ -4,10 +4,11 @@ import (
 	"errors"
 	"fmt"
 
+	"tidemark/internal/storage/commitlog/logview"
 	"tidemark/record"
 )
 
-// ErrRestoring means that a read needs the outcome of a transaction while a commit is correcting the transaction
+// ErrRestoring means that a read needs the outcome of a transaction, and a repair has yet to correct the transaction
 // indexes. The caller should retry, even if the partition has no other replica.
 var ErrRestoring = fmt.Errorf("%w: the log is being restored", ErrCorruptMessage)
 
@@ -67,6 +68,23 @@ func (r *Reader) checkOutcomesKnown(v *logView, i int, from, to int64) error {
 		if err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// checkRemoteOutcomesKnown is like checkOutcomesKnown for a part of a remote segment, whose markers may be in a local
+// one. It goes by the producer snapshot at the start of the corrupt segment, so it downloads nothing.
+func (r *Reader) checkRemoteOutcomesKnown(v *logView, from int64, part *readPart) error {
+	if from < v.restoringBelow {
+		return ErrRestoring
+	}
+	corrupt, found := r.PendingRepair(from)
+	if !found || !part.verified.Transactional {
+		return nil
+	}
+	s := v.segments[max(logview.Floor(v.segments, corrupt.Segment), 0)]
+	if r.oldestOpenTxn(s) < part.verified.Next {
+		return ErrRestoring
 	}
 	return nil
 }

@@ -138,9 +138,9 @@ func (t TieredLog) readRemote(v *logView, p *remoteRange, offset int64, o ReadOp
 		out = emptySlice(o)
 		out.SegmentBase = d.Base
 		if err = part.fill(&out, s.Segment, o); err == nil && o.Isolation == ReadCommitted && part.size > 0 {
-			if offset < v.restoringBelow { // the marker of a remote transaction may be in a local segment
+			if err := t.log.checkRemoteOutcomesKnown(v, offset, &part); err != nil {
 				out.Release()
-				return Slice{}, false, ErrRestoring
+				return Slice{}, false, err
 			}
 			out.AbortedTxns, err = t.collectAborted(v, p, i, s.Segment, offset, part.verified.Next)
 		}
