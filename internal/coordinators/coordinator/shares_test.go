@@ -356,3 +356,27 @@ func TestBusyShareLogIsPruned(t *testing.T) {
 		t.Error("each write has postponed the pruning")
 	}
 }
+
+// A broker that tries to step aside rejects appends as if it did not lead, and may then stay the leader. An idle shard
+// has no timer that would repeat the tombstone.
+func TestShareTombstoneIsRetried(t *testing.T) {
+	for _, cause := range []error{replica.ErrNotEnoughReplicas, replica.ErrNotLeader} {
+		w := newShareFixture(t)
+		k := w.key(0)
+		w.Initialize(k, 0, 0, w.note)
+		w.expect(4*upkeepEvery, nil)
+		w.expectNoTimers()
+		w.log.reject = cause
+		w.image = deltaOf(t, w.image, &metadata.RemoveTopicRecord{TopicID: k.TopicID}).Image()
+		w.local.TopicsDeleted(map[kafka.UUID]bool{k.TopicID: true})
+		w.expect(time.Second)
+		if w.local.Held.Load() != 1 {
+			t.Fatalf("%v: the state is gone without a tombstone", cause)
+		}
+		w.log.reject = nil
+		w.expect(upkeepEvery)
+		if w.local.Held.Load() != 0 {
+			t.Errorf("%v: the state is still there", cause)
+		}
+	}
+}
