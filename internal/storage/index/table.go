@@ -164,6 +164,9 @@ func (t *table) Sync() error {
 	return err
 }
 
+// BeginSync announces a sync of the whole file system; see [filecache.File.BeginSync].
+func (t *table) BeginSync() (succeeded func()) { return t.file.BeginSync() }
+
 func (t *table) swapSynced(synced bool) (was bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

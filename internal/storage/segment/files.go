@@ -43,6 +43,7 @@ var fileKinds = [...]string{layout.Log, layout.OffsetIndex, layout.TimeIndex, la
 type handle interface {
 	Rename(newName string) error
 	SetName(newName string)
+	BeginSync() (succeeded func())
 }
 
 // all returns the handles in the order of fileKinds.
@@ -53,11 +54,12 @@ func (f *fileSet) all() [len(fileKinds)]handle {
 	return [...]handle{f.log, f.offsets, f.times, f.txns}
 }
 
-// noFile takes the place of an index that has no file to rename.
+// noFile takes the place of an index that has no file.
 type noFile struct{}
 
 func (noFile) Rename(string) error { return nil }
 func (noFile) SetName(string)      {}
+func (noFile) BeginSync() func()   { return func() {} }
 
 func (s *Segment) has(p PresentFiles) bool { return s.current.load().has(p) }
 

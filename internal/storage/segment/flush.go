@@ -118,9 +118,20 @@ func FlushTogether(segments []*Segment, sync func() error) error {
 	if len(dirty) == 0 {
 		return nil
 	}
-	err := sync()
+	var onSuccess []func()
 	for _, s := range dirty {
-		s.flush.err = err
+		for _, file := range s.files().all() {
+			onSuccess = append(onSuccess, file.BeginSync())
+		}
 	}
-	return err
+	if err := sync(); err != nil {
+		for _, s := range dirty {
+			s.flush.err = err
+		}
+		return err
+	}
+	for _, succeeded := range onSuccess {
+		succeeded()
+	}
+	return nil
 }

@@ -224,17 +224,30 @@ func TestCorruptSnapshotKeepsProducers(t *testing.T) {
 // Rolls take up neither maps nor descriptors (KAFKA-19390).
 func TestRollsTakeUpNothing(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	n, _, p := segmented(t, vfs.OS(), dir, 50)
+	// With slow fsyncs, so many segments wait that the broker syncs the whole file system instead.
+	slowSyncs := faultfs.Func(func(op faultfs.Op, _ string) error {
+		if op == faultfs.Sync {
+			time.Sleep(5 * time.Millisecond)
+		}
+		return nil
+	})
+	n, _, p := segmented(t, faultfs.Wrap(vfs.OS(), slowSyncs), dir, 50)
 	defer n.node.Stop(t)
 	mapped, files := processUse(t)
 	for i := range 1500 {
 		addIdempotent(t, n, p, int32(50+i))
 	}
-	mappedAfter, filesAfter := processUse(t)
-	// A map for each roll would be 500; the heap of this process takes some itself.
-	if mappedAfter > mapped+100 || filesAfter > files+openFiles {
-		t.Errorf("500 rolls: maps %d, then %d; descriptors %d, then %d", mapped, mappedAfter, files, filesAfter)
+	if _, filesAfter := processUse(t); filesAfter > files+openFiles {
+		t.Errorf("500 rolls: descriptors %d, then %d", files, filesAfter)
 	}
+	// A file that leaves the descriptor cache before it is synced has a map until then; see vfs.HoldInode.
+	eventually.NoError(t, func() error {
+		// A map for each roll would be 500; the heap of this process takes some itself.
+		if mappedAfter, _ := processUse(t); mappedAfter > mapped+100 {
+			return fmt.Errorf("500 rolls: maps %d, then %d", mapped, mappedAfter)
+		}
+		return nil
+	})
 }
 
 // processUse counts the memory maps and descriptors of this process.

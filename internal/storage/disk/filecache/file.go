@@ -27,8 +27,9 @@ type File struct {
 	closeErr     error    // the first failed close, which may have lost writes
 	retired      error    // see Retire
 	releaseInode func()   // see vfs.HoldInode; nil unless the file is evicted
+	syncedWrites uint32   // the value of writes when the last successful sync began
 
-	unsynced atomic.Bool // a write has ended since the last Sync began
+	writes atomic.Uint32 // counts the writes that have ended
 }
 
 // Name returns the current path.
@@ -121,7 +122,7 @@ func (f *File) dropLocked() error {
 
 // evictLocked closes the descriptor of a file that the cache has already taken out of its ring.
 func (f *File) evictLocked() {
-	if f.unsynced.Load() {
+	if f.writes.Load() != f.syncedWrites {
 		f.releaseInode = vfs.HoldInode(f.fd)
 	}
 	_ = f.closeLocked() // the next Sync reports the error
@@ -161,7 +162,7 @@ func (f *File) WriteAt(p []byte, off int64) (int, error) {
 		return 0, err
 	}
 	defer f.Release()
-	defer f.unsynced.Store(true)
+	defer f.writes.Add(1)
 	return fd.WriteAt(p, off)
 }
 
@@ -197,13 +198,28 @@ func (f *File) Sync() error {
 		return err
 	}
 	defer f.Release()
-	f.unsynced.Store(false)
+	succeeded := f.BeginSync()
 	if err := fd.Sync(); err != nil {
 		return err
 	}
+	succeeded()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.closeErr
+}
+
+// BeginSync announces a sync of the file or of its whole file system. Once the caller reports its success, the cache no
+// longer holds the inode for the earlier writes.
+func (f *File) BeginSync() (succeeded func()) {
+	writes := f.writes.Load()
+	return func() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.syncedWrites = writes
+		if f.writes.Load() == writes {
+			f.releaseInodeLocked()
+		}
+	}
 }
 
 // Rename moves the file on disk. Descriptors in use stay valid.

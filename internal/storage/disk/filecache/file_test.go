@@ -23,3 +23,27 @@ func TestEvictedFileKeepsItsWriteBackError(t *testing.T) {
 		t.Errorf("sync: got %v, want EIO", err)
 	}
 }
+
+func TestSyncOfTheFileSystemReleasesTheInode(t *testing.T) {
+	for _, writesMeanwhile := range []bool{false, true} {
+		cache := New(vfs.NewMem(), 1)
+		f := cache.File("/f", os.O_RDWR|os.O_CREATE)
+		writeAndEvict := func() {
+			if _, err := f.WriteAt([]byte("x"), 0); err != nil || cache.Spare(1) != 1 {
+				t.Fatalf("the file was not evicted: %v", err)
+			}
+		}
+		writeAndEvict()
+		succeeded := f.BeginSync()
+		if writesMeanwhile {
+			writeAndEvict()
+		}
+		if f.releaseInode == nil {
+			t.Error("the inode was released before the sync had succeeded")
+		}
+		succeeded()
+		if held := f.releaseInode != nil; held != writesMeanwhile {
+			t.Errorf("write during the sync: %t, inode held: %t", writesMeanwhile, held)
+		}
+	}
+}
