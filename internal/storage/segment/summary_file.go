@@ -26,7 +26,7 @@ func (m *summaryStore) handle() *filecache.File {
 
 func (m *summaryStore) addHandle(st *summaryState) {
 	if st.handle == nil {
-		st.handle = m.env.Files.File(m.path(), os.O_RDWR)
+		st.handle = m.env.Files.DisposableFile(m.path(), os.O_RDWR)
 	}
 }
 

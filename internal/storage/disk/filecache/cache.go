@@ -97,6 +97,11 @@ func (c *Cache) File(name string, flag int) *File {
 	return &File{cache: c, name: name, flag: flag}
 }
 
+// DisposableFile is like File, for a file that is never synced. The cache does not hold its inode.
+func (c *Cache) DisposableFile(name string, flag int) *File {
+	return &File{cache: c, name: name, flag: flag, disposable: true}
+}
+
 // add registers a file that was just opened, and closes others above the limit. The caller holds f.mu, which keeps f
 // itself from being evicted.
 func (c *Cache) add(f *File) {

@@ -14,8 +14,9 @@ import (
 // the inode. The cache therefore holds the inode when it evicts a file with unsynced writes. If a close fails, the next
 // Sync reports that too.
 type File struct {
-	cache *Cache
-	slot  int // index in cache.ring; guarded by cache.mu
+	cache      *Cache
+	slot       int  // index in cache.ring; guarded by cache.mu
+	disposable bool // see Cache.DisposableFile
 
 	mu           locks.Mutex
 	name         string
@@ -122,7 +123,7 @@ func (f *File) dropLocked() error {
 
 // evictLocked closes the descriptor of a file that the cache has already taken out of its ring.
 func (f *File) evictLocked() {
-	if f.writes.Load() != f.syncedWrites {
+	if !f.disposable && f.writes.Load() != f.syncedWrites {
 		f.releaseInode = vfs.HoldInode(f.fd)
 	}
 	_ = f.closeLocked() // the next Sync reports the error
