@@ -10,7 +10,6 @@ import (
 	"tidemark/internal/broker/access"
 	"tidemark/internal/broker/dryrun"
 	"tidemark/internal/broker/peercheck"
-	"tidemark/internal/broker/tiers"
 	"tidemark/internal/coordinators/share/deadletter"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/observe/why"
@@ -98,7 +97,7 @@ func dryRunService(ctx context.Context, b *baseNode, dirs *disks, image *metadat
 	}
 	b.fds.WarnOfLimit(len(partitions))
 	if b.tiers != nil {
-		b.tiers.DryRunTasks(tiers.TaskOptions{Logs: dirs.Logs(), MetadataDir: dirs.MetadataDir().Path}, image)
+		b.tiers.DryRunTasks(dirs.MetadataDir().Path, image)
 		b.dry.Skip("whether remote storage has the remote segments",
 			"tidemark log verify checks that, with this --config and the log directories")
 	}

@@ -4,10 +4,12 @@ package sim
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"tidemark/internal/storage/format/layout"
+	"tidemark/test/harness/cluster"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/node"
 	"tidemark/test/harness/s3test"
@@ -41,5 +43,26 @@ func TestBucketOutageAfterAnUpgradeAndAfterASnapshot(t *testing.T) {
 		f.Start()
 		n.AwaitLog(t, "cannot be compared with the bucket")
 		n.Stop(t)
+	})
+}
+
+// A broker that finds a log missing writes a new id to meta.properties, which is also how it recognizes a copy.
+func TestDirectoryWithANewIDIsNotACopy(t *testing.T) {
+	run(t, cluster.Options{Brokers: cluster.AllGo, Tiered: true}, func(t *testing.T, c *cluster.Cluster) {
+		c.CreateTopic(t, "t", map[string]string{"remote.storage.enable": "true"}, []int32{1})
+		c.CreateTopic(t, "lost", nil, []int32{1})
+		fillBatches(t, c, 1)
+		time.Sleep(2 * time.Minute) // for the checkpoints, and for the record of the comparison with the bucket
+		n := c.Broker(1)
+		n.Kill(t)
+		must.Succeed(t, n.FS.RemoveAll(n.Dir()+"/lost-0"))
+		c.Store.Set(s3test.Fault{Fail: true})
+		n.Start(t, "--accept-lost-logs")
+		n.AwaitLog(t, "has a new id")
+		fillBatches(t, c, 1)
+		if strings.Contains(n.Log(), "are copies") {
+			t.Error("the broker takes its log directory for a copy")
+		}
+		c.Store.Heal()
 	})
 }

@@ -29,10 +29,10 @@ const (
 		config.RemoteRecoveryKey + "=" + config.RecoveryLocal
 )
 
-// DryRunTasks logs the warnings of [Storage.StartTasks]. It uses only l.Logs and l.MetadataDir.
-func (s *Storage) DryRunTasks(l TaskOptions, image *metadata.Image) {
-	tiering.WarnOfCopy(tiering.Options{Recovery: s.recovery(l.MetadataDir), DiskIdentity: s.diskIdentity(l),
-		LastShutdown: s.lastShutdown, OnlyBroker: hasOneBroker(image), FS: s.fs, Dir: l.MetadataDir, Clock: time.Now,
+// DryRunTasks logs the warnings of [Storage.StartTasks].
+func (s *Storage) DryRunTasks(metadataDir string, image *metadata.Image) {
+	tiering.WarnOfCopy(tiering.Options{Recovery: s.recovery(metadataDir), DiskIdentity: s.diskIdentity(),
+		LastShutdown: s.lastShutdown, OnlyBroker: hasOneBroker(image), FS: s.fs, Dir: metadataDir, Clock: time.Now,
 		Logger: s.log})
 }
 

@@ -41,13 +41,10 @@ func hasOneBroker(image *metadata.Image) bool {
 
 // diskIdentity returns a fingerprint that changes when the directories are copied. It consists of the inode number and
 // ctime of each meta.properties file.
-func (s *Storage) diskIdentity(l TaskOptions) string {
-	dirs := []string{l.MetadataDir}
-	for _, d := range l.Logs.Directories() {
-		dirs = append(dirs, d.Path)
-	}
+func (s *Storage) diskIdentity() string {
+	c := s.settings.Broker()
 	var identity []byte
-	for _, dir := range dirs {
+	for _, dir := range append([]string{c.MetadataLogDir}, c.LogDirs...) {
 		switch inode, changed, err := statFile(s.fs, filepath.Join(dir, layout.MetaPropertiesFile)); {
 		case err != nil: // the directory is offline
 		case inode != 0:

@@ -46,8 +46,9 @@ type Storage struct {
 	stop     context.CancelFunc
 	creating sync.WaitGroup
 
-	uploadBytes  int64
-	lastShutdown tiering.Shutdown
+	uploadBytes    int64
+	lastShutdown   tiering.Shutdown
+	identityAtOpen string // see diskIdentity
 }
 
 // Open returns the configured storage, or nil if it is disabled or unsupported. It sends no request and writes nothing,
@@ -75,6 +76,7 @@ func Open(fsys vfs.FS, nw network.Network, live *settings.Live, uploadBytes int6
 		return nil, fmt.Errorf("tiered storage: %w", err)
 	}
 	s.lastShutdown = s.readShutdown() // loading the logs removes the markers
+	s.identityAtOpen = s.diskIdentity()
 	s.Manager = tiering.New(s.Metadata, s.Store)
 	return s, nil
 }
@@ -163,7 +165,8 @@ func (s *Storage) StartTasks(l TaskOptions) error {
 	image := s.image.Get()
 	err := s.Manager.Start(tiering.Options{NodeID: s.settings.Broker().NodeID, MetadataTopic: s.Metadata,
 		Replicas: l.Replicas, LogDirs: l.Logs, Config: s.config, TopicConfig: s.settings.Topic, KeepDeleted: s.keepDeleted,
-		ClusterID: l.ClusterID, Recovery: s.recovery(l.MetadataDir), DiskIdentity: s.diskIdentity(l),
+		ClusterID: l.ClusterID, Recovery: s.recovery(l.MetadataDir),
+		DiskIdentity: s.diskIdentity(), EarlierDiskIdentity: s.identityAtOpen,
 		DynamicDefaults: func() map[string]string { return s.settings.Node().DynamicTopicDefaults() },
 		AlterPartition: func(ctx context.Context, c controller.AlterPartition) (controller.AlterPartitionResult, error) {
 			return quorum.Ask[controller.AlterPartitionResult](ctx, l.Controller, c, auth.Anonymous)

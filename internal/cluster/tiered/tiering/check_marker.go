@@ -80,7 +80,8 @@ func (s *checkMarker) open(o *Options) {
 		return
 	}
 	s.content = found
-	if s.copied = found.Disk != o.DiskIdentity; !s.copied {
+	s.copied = found.Disk != o.DiskIdentity && found.Disk != o.EarlierDiskIdentity
+	if !s.copied {
 		s.remoteEnds = found.RemoteEnds
 		s.valid.Store(found.WrittenMs != 0 && (justStopped || s.age(time.UnixMilli(found.WrittenMs)) < markerLifetime))
 	}

@@ -71,6 +71,8 @@ type Options struct {
 	// DiskIdentity changes when the log directories are replaced by copies. It has the form "inode:ctime," for
 	// each directory.
 	DiskIdentity string
+	// EarlierDiskIdentity is the identity from before this startup gave any directory a new id, which changes it too.
+	EarlierDiskIdentity string
 	// LastShutdown describes how the previous process left the log directories.
 	LastShutdown Shutdown
 	// OnlyBroker means that the cluster has no other broker.
