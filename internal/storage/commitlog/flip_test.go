@@ -4,10 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/integrity/verification"
@@ -170,4 +172,35 @@ func (w *testLog) useAll() error {
 		}
 	}
 	return nil
+}
+
+// A change may be the first to meet corruption in the active segment. That must not fail the log, because the whole log
+// directory would go offline.
+func TestChangeThatMeetsCorruptionDoesNotFailTheLog(t *testing.T) {
+	changes := map[string]func(r *replicaLog) error{
+		"append":   func(r *replicaLog) error { return r.fetchTo(r.log.EndOffset() + 1) },
+		"roll":     func(r *replicaLog) error { return r.log.Roll() },
+		"truncate": func(r *replicaLog) error { return r.log.TruncateTo(r.log.EndOffset() - 1) },
+		"retention": func(r *replicaLog) error {
+			_, err := r.log.DeleteOldSegments(time.UnixMilli(1 << 50))
+			return err
+		},
+	}
+	const active = 4
+	for end := int64(active + 1); end <= active+3; end++ {
+		stopped := newReplica(t, end)
+		must.Succeed(t, stopped.close())
+		content := must.Value(vfs.ReadFile(stopped.mem, segmentPath(active, layout.Log)))
+		for at := 0; at < len(content); at += trial.Count(1, 5) {
+			for name, change := range changes {
+				r := stopped.clone(t).opened()
+				f := must.Value(r.mem.OpenFile(segmentPath(active, layout.Log), os.O_RDWR, 0))
+				must.Value(f.WriteAt([]byte{content[at] ^ 8}, int64(at)))
+				must.Succeed(t, f.Close())
+				if err := errors.Join(change(r), r.fetchTo(end+2), r.close()); err != nil {
+					t.Errorf("%s at the log end offset %d, with byte %d corrupt: %v", name, end, at, err)
+				}
+			}
+		}
+	}
 }

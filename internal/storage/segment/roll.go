@@ -19,12 +19,12 @@ func (w *Writer) ShouldRoll(r RollParams) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if size > r.SegmentBytes-r.SizeBytes || !w.CanHold(r.LastOffset) || size > 0 && w.Corrupt() {
+	if size > r.SegmentBytes-r.SizeBytes || !w.CanHold(r.LastOffset) {
 		return true, nil
 	}
 	if size > 0 {
-		waited, err := w.ageMs(r)
-		if err != nil || waited > r.SegmentMs-w.cfg.JitterMs {
+		waited, err := w.ageMs(r) // this may find the corruption
+		if err != nil || w.Corrupt() || waited > r.SegmentMs-w.cfg.JitterMs {
 			return true, err
 		}
 	}
@@ -61,7 +61,7 @@ func (w *Writer) firstTimestamp() (int64, error) {
 	sc := w.scan(0, size, scanOptions{})
 	defer sc.close()
 	if !sc.next() {
-		return -1, sc.Err()
+		return -1, sc.ioErr()
 	}
 	w.firstTs = sc.Header().MaxTimestamp
 	w.firstTsKnown = true
