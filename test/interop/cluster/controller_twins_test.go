@@ -60,6 +60,21 @@ func (w *twin) returnsEarly(req kmsg.Request) bool {
 		w.released[last.Epoch]
 }
 
+// leavesBeforeAllAreHeard reports whether a broker asks to be fenced or to shut down while an active one has sent no
+// heartbeat since the controller's start.
+func (w *twin) leavesBeforeAllAreHeard(req kmsg.Request) bool {
+	beat, ok := req.(*kmsg.BrokerHeartbeatRequest)
+	if !ok || !beat.WantFence && !beat.WantShutdown {
+		return false
+	}
+	for b := range w.image.Brokers() {
+		if _, heard := w.released[b.Epoch]; !heard && b.Active() && b.ID != beat.BrokerID {
+			return true
+		}
+	}
+	return false
+}
+
 // timeless keeps the controllers from acting by themselves.
 var timeless = map[string]string{"broker.session.timeout.ms": "86400000", "broker.heartbeat.interval.ms": "600000",
 	"unclean.leader.election.interval.ms": "86400000", "metadata.max.idle.interval.ms": "0",
@@ -101,6 +116,9 @@ func TestSameDecisions(t *testing.T) {
 			}
 			if w.returnsEarly(req) {
 				continue // Kafka rejects that; see doc/reference/differences.md
+			}
+			if w.leavesBeforeAllAreHeard(req) {
+				continue // Tidemark may move that broker to the ELR; see doc/reference/differences.md
 			}
 			req.SetVersion(protocol.KafkaRange(req.Key()).Max)
 			outcomes[i] = ownValues.ReplaceAllString(answerText(t, w.Conn, req), "")
