@@ -118,7 +118,7 @@ func TestSameDecisions(t *testing.T) {
 				continue // Kafka rejects that; see doc/reference/differences.md
 			}
 			if w.leavesBeforeAllAreHeard(req) {
-				continue // Tidemark may move that broker to the ELR; see doc/reference/differences.md
+				continue // Tidemark may move the silent brokers to the ELR; see doc/reference/differences.md
 			}
 			req.SetVersion(protocol.KafkaRange(req.Key()).Max)
 			outcomes[i] = ownValues.ReplaceAllString(answerText(t, w.Conn, req), "")
