@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -194,9 +193,7 @@ func TestChangeThatMeetsCorruptionDoesNotFailTheLog(t *testing.T) {
 		for at := 0; at < len(content); at += trial.Count(1, 5) {
 			for name, change := range changes {
 				r := stopped.clone(t).opened()
-				f := must.Value(r.mem.OpenFile(segmentPath(active, layout.Log), os.O_RDWR, 0))
-				must.Value(f.WriteAt([]byte{content[at] ^ 8}, int64(at)))
-				must.Succeed(t, f.Close())
+				r.overwrite(t, segmentPath(active, layout.Log), at, []byte{content[at] ^ 8})
 				if err := errors.Join(change(r), r.fetchTo(end+2), r.close()); err != nil {
 					t.Errorf("%s at the log end offset %d, with byte %d corrupt: %v", name, end, at, err)
 				}
