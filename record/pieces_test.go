@@ -90,6 +90,31 @@ func TestIterateStopsEarly(t *testing.T) {
 	}
 }
 
+// TestIterateReadsLittleAfterALargeBatch checks that the pieces of one batch do not raise the read-ahead.
+func TestIterateReadsLittleAfterALargeBatch(t *testing.T) {
+	for records := int64(70); records < 700; records += 25 {
+		b := NewBuilder(DefaultBuilderOptions())
+		for i := range records {
+			if err := b.Append(i, nil, make([]byte, 1000), nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		batch := b.Bytes()
+		file := bytes.Repeat(batch, 2)
+		s := NewScanner(bytes.NewReader(file), 0, int64(len(file)))
+		if !s.Next() {
+			t.Fatal(s.Err())
+		}
+		var it Iterator
+		if _, err := drain(&it, it.ResetTo(s, IterOptions{SkipKV: true})); err != nil {
+			t.Fatal(err)
+		}
+		if n := s.BytesRead(); n > int64(len(batch))+minReadAhead {
+			t.Errorf("read %d bytes for a batch of %d", n, len(batch))
+		}
+	}
+}
+
 // A failing disk or a truncated file must not be reported as a bad batch.
 func TestIterateReadErrors(t *testing.T) {
 	broken := errors.New("broken disk")

@@ -197,14 +197,15 @@ func (s *Scanner) BytesRead() int64 { return s.scanned }
 // load returns at least n bytes starting at pos, or all remaining bytes if there are fewer. They alias the buffer.
 //
 // It also adapts the read-ahead. That doubles if a read continues the buffer, or if a long scan meets small entries. It
-// halves if the scan jumps over a large entry, or has only just begun.
+// halves if the scan jumps over a large entry, or has only just begun. The pieces of one large entry do not raise it,
+// because a lookup ends with that entry.
 func (s *Scanner) load(pos int64, n int) ([]byte, error) {
 	n = int(min(int64(n), s.end-pos))
 	if skip := pos - s.bufPos; skip >= 0 && skip <= int64(len(s.buf)) {
 		if int64(len(s.buf))-skip >= int64(n) {
 			return s.buf[skip:], nil
 		}
-		if skip < int64(len(s.buf)) { // entries lie close together
+		if skip < int64(len(s.buf)) && s.header.SizeBytes <= maxReadAhead { // entries lie close together
 			s.ahead = min(2*s.ahead, maxReadAhead)
 		}
 		s.buf = s.buf[:copy(s.buf, s.buf[skip:])]
