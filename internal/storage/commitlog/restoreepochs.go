@@ -23,39 +23,40 @@ func (l *loader) openEpochs(found *dirListing) (err error) {
 		l.checkStartAtOpen(found)
 		return l.extendEpochs(found)
 	}
-	if err := l.replaceEpochs(malformed); err != nil {
+	kept, err := l.replaceEpochs(malformed)
+	if err != nil {
 		return err
 	}
 	l.epochsRestored = true
 	// A complete file without entries is not lost. It remains after all records were deleted.
 	info, err := l.o.FS.Stat(l.path(checkpoint.LeaderEpochFile))
 	if malformed || err != nil || info.Size() < checkpoint.MinTextBytes {
+		l.o.Logger.Warn("the leader epoch checkpoint is unusable; restoring it from the batches",
+			"file", l.path(checkpoint.LeaderEpochFile), "epochs", len(l.Epochs()), "kept", kept)
 		l.checkStartAtOpen(found)
 	}
 	return nil
 }
 
-// replaceEpochs derives the leader epochs from the batches. A malformed file is kept under another name.
-func (l *loader) replaceEpochs(malformed bool) (err error) {
+// replaceEpochs derives the leader epochs from the batches. A malformed file is kept under another name, which it
+// returns.
+func (l *loader) replaceEpochs(malformed bool) (kept string, err error) {
 	var old []byte
 	name := l.path(checkpoint.LeaderEpochFile)
-	var kept string
 	if malformed {
 		if old, err = vfs.ReadFile(l.o.FS, name); err == nil {
 			kept, err = vfs.SetAside(l.o.FS, name)
 		}
 		if err != nil {
-			return err
+			return "", err
 		}
 	}
 	entries, err := leaderepoch.Restore(l.o.FS, l.Dir(), old)
 	if err != nil {
-		return err
+		return "", err
 	}
-	l.o.Logger.Warn("the leader epoch checkpoint is unusable; restoring it from the batches", "file", name,
-		"epochs", len(entries), "kept", kept)
 	l.epochs = checkpoint.NewLeaderEpochs(l.o.FS, name, entries)
-	return nil
+	return kept, nil
 }
 
 // extendEpochs restores the epochs of a replica's oldest records. Those epochs are dropped as soon as the log start

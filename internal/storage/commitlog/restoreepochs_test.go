@@ -1,8 +1,10 @@
 package commitlog
 
 import (
+	"log/slog"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"tidemark/internal/storage/format/checkpoint"
@@ -51,5 +53,35 @@ func TestEpochsAreRestored(t *testing.T) {
 		if again, err := checkpoint.OpenLeaderEpochs(w.mem, name); err != nil || !slices.Equal(again.Entries(), want) {
 			t.Errorf("round %d: the file has %v: %v", round, again.Entries(), err)
 		}
+	}
+}
+
+// TestOnlyLostEpochsCauseAWarning restarts a log whose records are all deleted, which leaves a checkpoint without
+// entries. Then it truncates that file.
+func TestOnlyLostEpochsCauseAWarning(t *testing.T) {
+	var out strings.Builder
+	w := newTestLog(t, smallConfig())
+	w.logger = slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	must.Succeed(t, w.open())
+	must.Succeed(t, w.log.AssignEpoch(1))
+	b := record.NewBuilder(record.DefaultBuilderOptions())
+	must.Succeed(t, b.Append(1000, nil, []byte("value"), nil))
+	must.Value(w.log.AppendAsLeader(b.Bytes(), AppendOptions{LeaderEpoch: 1}))
+	w.log.UpdateHighWatermark(1)
+	must.Succeed(t, w.log.SetStartOffset(1))
+	for range 3 {
+		must.Succeed(t, w.close())
+		must.Succeed(t, w.open())
+	}
+	must.Succeed(t, w.close())
+	if out.Len() > 0 {
+		t.Fatalf("an intact log logged %s", out.String())
+	}
+
+	must.Succeed(t, vfs.WriteFileAtomic(w.mem, w.log.path(checkpoint.LeaderEpochFile), nil))
+	must.Succeed(t, w.open())
+	must.Succeed(t, w.close())
+	if !strings.Contains(out.String(), "the leader epoch checkpoint is unusable") {
+		t.Errorf("a truncated checkpoint logged %q", out.String())
 	}
 }
