@@ -3,6 +3,7 @@ package commitlog
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -19,8 +20,8 @@ func TestFlushLeavesNoFileMapped(t *testing.T) {
 		t.Run(fmt.Sprint("sync of the file system: ", syncAll), func(t *testing.T) {
 			const descriptors = 4
 			cache := filecache.New(vfs.OS(), descriptors)
-			o := Options{FS: cache.FS(), Files: cache, Dir: t.TempDir(), Topic: "t", TopicID: kafka.UUID{1},
-				Config: smallConfig()}
+			dir := must.Value(filepath.EvalSymlinks(t.TempDir())) // as the kernel shows it
+			o := Options{FS: cache.FS(), Files: cache, Dir: dir, Topic: "t", TopicID: kafka.UUID{1}, Config: smallConfig()}
 			o.Config.SegmentBytes, o.Config.SegmentIndexBytes = 1<<20, 4096
 			if syncAll {
 				o.SyncAll, o.SyncAllMinFiles = func() error { return nil }, 1
