@@ -100,7 +100,7 @@ part-interop:
 part-clusters: export TIDEMARK_SCALE ?= 2
 part-clusters:
 	$(LIVE) -parallel 4 ./test/interop/cluster -full
-	$(GOTEST) -tags oracle -run TestProductionJourney ./test/smoke/guides -upgrade-from fd77b6f7
+	$(GOTEST) -tags oracle -run TestProductionJourney ./test/smoke/guides -upgrade-from b08b83fb
 
 # The disks that this test freezes are mounted in a private namespace. Without -v, a passing test would hide its tables.
 part-faults:

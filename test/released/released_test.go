@@ -6,7 +6,7 @@
 // holds the JSON that its nodes exchange, which the packages that define those messages check.
 //
 // The directories are named after commits: de0028e is 0.1.0, c98f511 is 0.2.0, 9b3b8f68 is 0.3.0, d68e7870 is 0.4.0,
-// 11941821 is 0.5.0 and fd77b6f7 is 0.6.0.
+// 11941821 is 0.5.0, fd77b6f7 is 0.6.0 and b08b83fb is 0.7.0.
 //
 // To add a release, copy those of its examples that differ from earlier ones to testdata/NAME/examples, and record the
 // lists from its source and its binary:

@@ -146,12 +146,12 @@ func (s service) uninstall(t *testing.T) {
 	equal(t, "owner of the data", s.run(t, "stat -c %U /var/lib/tidemark/orders-0"), "tidemark")
 }
 
-// previousDeb builds the package of 0.6.0, with the binary, the unit and the scripts of that release.
+// previousDeb builds the package of 0.7.0, with the binary, the unit and the scripts of that release.
 func previousDeb(t *testing.T) string {
 	dir := t.TempDir()
 	run(t, "git", "clone", "--quiet", "--shared", "--no-checkout", repo.Path("."), dir)
-	run(t, "git", "-C", dir, "checkout", "--quiet", "fd77b6f7")
-	run(t, "env", "-C", dir, repo.Path("bin/dist"), "-host", "-only", "deb", "-version", "0.6.0")
+	run(t, "git", "-C", dir, "checkout", "--quiet", "b08b83fb")
+	run(t, "env", "-C", dir, repo.Path("bin/dist"), "-host", "-only", "deb", "-version", "0.7.0")
 	return dir + "/" + deb
 }
 
@@ -166,7 +166,7 @@ func TestUpgrade(t *testing.T) {
 	s.configure(t, "num.partitions=3")
 	s.await(t, ready)
 	old := running()
-	contains(t, old, "v0.6.0 ")
+	contains(t, old, "v0.7.0 ")
 	l := s.startLoad(t, local, "orders", singleNodeRate)
 
 	s.run(t, "cd dist\n"+example(t, "upgrade.md", "dpkg --extract")+example(t, "upgrade.md", "apt install"))

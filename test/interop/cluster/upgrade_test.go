@@ -18,7 +18,8 @@ import (
 // TestRollingUpgrade replaces three nodes of a release one by one under load, and then rolls them back.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	releases := map[string]string{"0.3.0": "9b3b8f68", "0.4.0": "d68e7870", "0.5.0": "11941821", "0.6.0": "fd77b6f7"}
+	releases := map[string]string{"0.3.0": "9b3b8f68", "0.4.0": "d68e7870", "0.5.0": "11941821", "0.6.0": "fd77b6f7",
+		"0.7.0": "b08b83fb"}
 	for version, commit := range releases {
 		t.Run(version, func(t *testing.T) { upgradeAndRollBack(t, release.Binary(t, commit), proc.Tidemark(t)) })
 	}

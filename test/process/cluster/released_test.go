@@ -17,7 +17,7 @@ import (
 // segments are compressed with zstd, which simulated nodes cannot use.
 func TestReleasedCluster(t *testing.T) {
 	t.Parallel()
-	for _, release := range []string{"9b3b8f68", "d68e7870", "11941821", "fd77b6f7"} {
+	for _, release := range []string{"9b3b8f68", "d68e7870", "11941821", "fd77b6f7", "b08b83fb"} {
 		t.Run(release, func(t *testing.T) { startReleasedCluster(t, release) })
 	}
 }

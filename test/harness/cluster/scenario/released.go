@@ -33,7 +33,8 @@ type ReleasedNode struct {
 // ReleasedNodes lists the cases of [GrowReleasedNode] by name.
 var ReleasedNodes = map[string]ReleasedNode{"de0028e": {Release: "de0028e"}, "c98f511": {Release: "c98f511"},
 	"9b3b8f68": {Release: "9b3b8f68"}, "d68e7870": {Release: "d68e7870"}, "11941821": {Release: "11941821"},
-	"fd77b6f7": {Release: "fd77b6f7"}, "static voter": {Release: "c98f511", StaticVoter: true}}
+	"fd77b6f7": {Release: "fd77b6f7"}, "b08b83fb": {Release: "b08b83fb"},
+	"static voter": {Release: "c98f511", StaticVoter: true}}
 
 // GrowReleasedNode gives the single node of a release two peers, which then do without it. The cluster must be new.
 func GrowReleasedNode(t *testing.T, c *cluster.Cluster, from ReleasedNode) {
