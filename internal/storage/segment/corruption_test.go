@@ -76,7 +76,7 @@ func TestWrongBaseOffsetIsBlamedOnItsBatch(t *testing.T) {
 	for hurt := int64(1); hurt < batches-1; hurt++ {
 		for _, by := range []int64{-3, -1, 1, 5, 1 << 20} {
 			for first := hurt - 1; first <= hurt; first++ {
-				for _, o := range []scanOptions{{}, {gaps: true}} {
+				for _, o := range []scanOptions{{skipCorruption: true}, {gaps: true, skipCorruption: true}} {
 					if by < 0 && first == hurt {
 						continue // the scan sees no batch that contradicts it
 					}

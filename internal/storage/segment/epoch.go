@@ -54,7 +54,7 @@ func (s *Segment) matchesEpochCache(h *record.Header) bool {
 
 // HeaderBefore returns the header of the batch before the one with the given base offset and position.
 func (s *Segment) HeaderBefore(offset, pos int64) (record.Header, bool) {
-	sc, err := s.trySeek(offset-1, pos, scanOptions{})
+	sc, err := s.trySeek(offset-1, pos, scanOptions{skipCorruption: true})
 	if err != nil {
 		return record.Header{}, false
 	}

@@ -32,7 +32,7 @@ func (s *Segment) compare() (problem, txnProblem string, err error) {
 	cold := s.coldPagesOfCheck()
 	defer cold.Release()
 	draft := s.draftSummary(size)
-	sc := s.scan(0, size, scanOptions{gaps: true, whole: true})
+	sc := s.scan(0, size, scanOptions{gaps: true, whole: true, skipCorruption: true})
 	defer sc.close()
 	for sc.next() {
 		cold.ReleaseBefore(sc.Pos())

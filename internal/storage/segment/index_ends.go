@@ -43,7 +43,7 @@ func (s *Segment) checkLastOffsetEntry(size int64) (e index.OffsetEntry, problem
 	case !ok:
 		return e, reasonEmpty, nil
 	}
-	sc, err := s.trySeek(lastEntry, size, scanOptions{})
+	sc, err := s.trySeek(lastEntry, size, scanOptions{skipCorruption: true})
 	if err == nil {
 		sc.close()
 	}
@@ -78,7 +78,7 @@ func (s *Segment) checkLastBatches(lastOffsetEntry index.OffsetEntry, size int64
 		!hasEntry && lastOffsetEntry.Pos > smallLogBytes && s.hasNothingAfter(last.Timestamp) {
 		from = lastEntry
 	}
-	sc, err := s.trySeek(from, size, scanOptions{mayBeTorn: true, whole: !s.summary.hasFile()})
+	sc, err := s.trySeek(from, size, scanOptions{mayBeTorn: true, whole: !s.summary.hasFile(), skipCorruption: true})
 	if err != nil {
 		return "", err
 	}

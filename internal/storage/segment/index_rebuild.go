@@ -130,7 +130,8 @@ func (s *Segment) rebuildWith(b *indexBuilder) (txnProblem string, err error) {
 func (s *Segment) scanForRebuild(end logEnd, fn func(*scanner) error) error {
 	cold := s.coldPagesOfCheck()
 	defer cold.Release()
-	sc := s.scan(0, end.pos, scanOptions{checksums: true, gaps: true, noIndex: true, mayBeTorn: true})
+	o := scanOptions{checksums: true, gaps: true, noIndex: true, mayBeTorn: true, skipCorruption: true}
+	sc := s.scan(0, end.pos, o)
 	defer sc.close()
 	for sc.next() {
 		cold.ReleaseBefore(sc.Pos())

@@ -40,7 +40,7 @@ func (s localSegment) quickEnd(end int64) (next, pos int64, err error) {
 }
 
 func (s *Segment) scanEnd(end int64) (next, pos int64, corruption, err error) {
-	sc, err := s.trySeek(lastEntry, end, scanOptions{mayBeTorn: true})
+	sc, err := s.trySeek(lastEntry, end, scanOptions{mayBeTorn: true, skipCorruption: true})
 	if err != nil {
 		return 0, 0, nil, err
 	}

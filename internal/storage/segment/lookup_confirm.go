@@ -26,7 +26,7 @@ func (s *Segment) confirmHeader(h *record.Header, pos, end, expected int64) erro
 		return nil
 	}
 	countBefore := s.content.load().corruptionCount
-	sc := s.scan(pos, end, scanOptions{gaps: true, epochs: true})
+	sc := s.scan(pos, end, scanOptions{gaps: true, epochs: true, skipCorruption: true})
 	defer sc.close()
 	sc.Expect(expected)
 	for sc.End() <= pos && sc.next() {

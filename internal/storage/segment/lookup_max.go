@@ -83,12 +83,12 @@ func (s *Segment) findLargest(end int64) (TimestampOffset, bool, error) {
 
 // seekNear is like seek, but where offset index entries are far apart, it uses the timestamp summary to get closer.
 func (s *Segment) seekNear(offset, end int64) (scanner, error) {
-	sc, err := s.seek(offset, end, scanOptions{})
+	sc, err := s.seek(offset, end, scanOptions{skipCorruption: true})
 	if err != nil || end-sc.entry.Pos <= smallLogBytes {
 		return sc, err
 	}
 	pos, err := s.positionNear(&sc, offset, end)
-	sc.restart(pos, scanOptions{})
+	sc.restart(pos, scanOptions{skipCorruption: true})
 	if err != nil {
 		sc.close()
 	}

@@ -26,7 +26,7 @@ func (s *Segment) Find(offset, end int64) (Location, bool, error) {
 	if at, ok := s.findRecent(offset, end); ok {
 		return at, true, nil
 	}
-	sc, err := s.seek(offset, end, scanOptions{noAdvice: true})
+	sc, err := s.seek(offset, end, scanOptions{noAdvice: true, skipCorruption: true})
 	if err != nil {
 		return Location{}, false, err
 	}
@@ -42,7 +42,7 @@ func (s *Segment) Find(offset, end int64) (Location, bool, error) {
 	s.backend.noteScan(sc.Pos() - sc.entry.Pos)
 	if sc.Err() == nil && (!found || sc.Header().BaseOffset > offset) {
 		// No batch claims the offset. Either compaction removed it, or a header next to the gap is corrupt.
-		sc.restart(previous, scanOptions{checksums: true, gaps: true})
+		sc.restart(previous, scanOptions{checksums: true, gaps: true, skipCorruption: true})
 		found = sc.advanceTo(offset)
 	}
 	lost := s.lostError(offset) // the scan may have found new corruption

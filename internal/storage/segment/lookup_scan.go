@@ -19,7 +19,9 @@ type scanRange struct {
 
 // lookupScan lets a lookup read past Segment.clip, the logical end of a remote segment, because the batch that confirms
 // a time index entry may be there.
-func lookupScan(hint index.Hint) scanOptions { return scanOptions{pastClip: true, hint: hint} }
+func lookupScan(hint index.Hint) scanOptions {
+	return scanOptions{pastClip: true, hint: hint, skipCorruption: true}
+}
 
 func (l *timeLookup) closeScanner(sc *scanner) {
 	l.trace.BatchesScanned += sc.Batches()

@@ -47,7 +47,7 @@ func (s localSegment) read(first Location, upTo, end, next int64) (VerifiedRange
 		return VerifiedRange{End: upTo}, nil
 	}
 	out := VerifiedRange{End: pos}
-	sc := s.scan(pos, end, scanOptions{gaps: true, epochs: true})
+	sc := s.scan(pos, end, scanOptions{gaps: true, epochs: true, skipCorruption: true})
 	defer sc.close()
 	err := sc.Scanner().Prefetch(int(min(upTo-pos, readAheadBytes)))
 	// A batch that does not begin at out.End follows corruption that the scanner has skipped, so the part ends there.

@@ -26,7 +26,7 @@ func (s *Segment) ScanRecords() (*RecordScan, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := scanOptions{checksums: true, gaps: true, mayBeTorn: true, whole: true}
+	o := scanOptions{checksums: true, gaps: true, mayBeTorn: true, whole: true, skipCorruption: true}
 	return &RecordScan{s: s, before: before, cold: cold, batches: s.scan(0, before.SizeBytes, o)}, nil
 }
 

@@ -61,7 +61,7 @@ func (s *Segment) recoverLocked(strict bool, limit int64, w *batchRewriter, fn B
 	if strict { // only a strict scan visits all good batches, which the timestamp summary needs
 		b.summary = summary.New(s.base)
 	}
-	o := scanOptions{checksums: strict, gaps: strict, stopAtCorruption: !strict, noIndex: true, mayBeTorn: true}
+	o := scanOptions{checksums: strict, gaps: strict, skipCorruption: strict, noIndex: true, mayBeTorn: true}
 	s.limit.Store(limit)
 	sc := s.scan(0, size, o)
 	defer sc.close()

@@ -165,7 +165,7 @@ func (s *RemoteSegment) confirmTimeEntry(e index.TimeEntry) error {
 	if err != nil {
 		return err
 	}
-	sc, err := s.seek(e.Offset, size, scanOptions{pastClip: true})
+	sc, err := s.seek(e.Offset, size, scanOptions{pastClip: true, skipCorruption: true})
 	if err != nil {
 		return err
 	}
@@ -195,7 +195,7 @@ func (s *RemoteSegment) lacksTimestamps() (bool, error) {
 	if err := s.prefetchScan(0, oneRequestBytes); err != nil {
 		return false, err
 	}
-	sc := s.scan(0, s.meta.SizeBytes, scanOptions{pastClip: true})
+	sc := s.scan(0, s.meta.SizeBytes, scanOptions{pastClip: true, skipCorruption: true})
 	defer sc.close()
 	for sc.End() < oneRequestBytes && sc.next() {
 		if sc.Header().MaxTimestamp > record.NoTimestamp {

@@ -43,7 +43,7 @@ func (s *RemoteSegment) largestBeforeClip(end int64) (int64, error) {
 	if !s.meta.Clipped {
 		return s.LargestTimestamp()
 	}
-	sc, err := s.seek(s.meta.Next-1, end, scanOptions{checksums: true})
+	sc, err := s.seek(s.meta.Next-1, end, scanOptions{checksums: true, skipCorruption: true})
 	if err != nil {
 		return 0, err
 	}

@@ -132,7 +132,7 @@ func (s *RemoteSegment) clippedSize() (int64, error) {
 	if found := s.memo(); found.clipOffset == r.Next {
 		return found.clipPos, nil
 	}
-	sc, err := s.seek(r.Next-1, r.SizeBytes, scanOptions{pastClip: true})
+	sc, err := s.seek(r.Next-1, r.SizeBytes, scanOptions{pastClip: true, skipCorruption: true})
 	if err != nil {
 		return 0, err
 	}

@@ -86,7 +86,8 @@ func (m *remoteRebuild) advance(s *RemoteSegment) (err error) {
 		m.builder.interval = max(s.meta.SizeBytes/maxRebuiltEntries+1, minRebuiltInterval)
 	}
 	b := m.builder
-	sc := s.scan(m.pos, s.meta.SizeBytes, scanOptions{checksums: true, gaps: true, noIndex: true, pastClip: true})
+	o := scanOptions{checksums: true, gaps: true, noIndex: true, pastClip: true, skipCorruption: true}
+	sc := s.scan(m.pos, s.meta.SizeBytes, o)
 	defer sc.close()
 	for sc.next() {
 		if err := b.add(BatchOf(sc.Header(), sc.Pos())); err != nil {

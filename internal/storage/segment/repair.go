@@ -16,7 +16,7 @@ func (s *Segment) EachIntact(fn func(pos int64, batch []byte) error) error {
 		return err
 	}
 	// No checksum covers the base offset of a batch. The option gaps detects one that is too high.
-	sc := s.scan(0, size, scanOptions{checksums: true, gaps: true, noIndex: true})
+	sc := s.scan(0, size, scanOptions{checksums: true, gaps: true, noIndex: true, skipCorruption: true})
 	defer sc.close()
 	for sc.next() {
 		batch, err := sc.Batch()

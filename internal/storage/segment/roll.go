@@ -58,7 +58,7 @@ func (w *Writer) firstTimestamp() (int64, error) {
 	if err != nil || size == 0 {
 		return -1, err
 	}
-	sc := w.scan(0, size, scanOptions{})
+	sc := w.scan(0, size, scanOptions{skipCorruption: true})
 	defer sc.close()
 	if !sc.next() {
 		return -1, sc.ioErr()

@@ -17,7 +17,7 @@ func recycle(r *batchlog.Reader) {
 	readers.Put(r)
 }
 
-// scanOptions configures a scanner. The zero value reads only headers and skips corruption.
+// scanOptions configures a scanner. The zero value reads only headers and stops at corruption.
 type scanOptions struct {
 	// These add checks.
 	checksums bool // verify the checksum of each batch, which reads the whole batch
@@ -25,8 +25,8 @@ type scanOptions struct {
 	epochs    bool // check leader epochs; implied by checksums
 
 	// These control what happens at corruption.
-	noIndex          bool // the search after corruption must not use the offset index, which may be wrong
-	stopAtCorruption bool // end the scan instead of skipping to the next good batch
+	noIndex        bool // the search after corruption must not use the offset index, which may be wrong
+	skipCorruption bool // record the corruption, and continue at the next good batch
 	// mayBeTorn keeps corruption from being recorded if no good batch follows it. A crash leaves such a tail, and the
 	// caller decides how to handle it.
 	mayBeTorn bool
@@ -39,8 +39,9 @@ type scanOptions struct {
 	hint     index.Hint    // where seek should look in the offset index
 }
 
-// scanner reads the good batches of a part of the log. It adds the segment's state to a batchlog.Reader: it jumps over
-// known corruption, and records new corruption. Move it with next, not with the reader's Next.
+// scanner reads the good batches of a part of the log. It adds the segment's state to a batchlog.Reader: with
+// skipCorruption, it jumps over known corruption, and records new corruption. Move it with next, not with the reader's
+// Next.
 type scanner struct {
 	*batchlog.Reader
 	s       *Segment
@@ -99,7 +100,7 @@ func (sc *scanner) next() bool {
 			return !sc.done
 		}
 		skipped := false
-		if !sc.opts.stopAtCorruption && batchlog.AsCorruption(sc.Err()) != nil {
+		if sc.opts.skipCorruption && batchlog.AsCorruption(sc.Err()) != nil {
 			skipped, sc.failure = sc.skipNewCorruption()
 		}
 		sc.done = !skipped
@@ -149,7 +150,7 @@ func (sc *scanner) readTo(pos int64) {
 }
 
 // Err returns why next stopped: nil at the end, a *record.CorruptError at corruption with no good batch after it, or an
-// I/O error. With stopAtCorruption, it also returns corruption that has good batches after it.
+// I/O error. Without skipCorruption, it also returns corruption that has good batches after it.
 func (sc *scanner) Err() error {
 	if sc.failure != nil {
 		return sc.failure

@@ -7,7 +7,7 @@ import (
 
 func (sc *scanner) skipKnownCorruption() bool {
 	list := sc.s.knownCorruption()
-	if len(list) == 0 || sc.opts.stopAtCorruption || sc.Err() != nil || sc.End() >= sc.end {
+	if len(list) == 0 || !sc.opts.skipCorruption || sc.Err() != nil || sc.End() >= sc.end {
 		return false
 	}
 	c, known := list.at(sc.End())
@@ -85,7 +85,7 @@ func (s *Segment) entryAfter(after int64) (pos, lastOffset int64, ok bool) {
 
 // nextOffsetAt returns the offset after the last batch that ends at or before pos. It reads every header up to there.
 func (s *Segment) nextOffsetAt(pos int64) (int64, error) {
-	sc := s.scan(0, pos, scanOptions{noIndex: true, mayBeTorn: true})
+	sc := s.scan(0, pos, scanOptions{noIndex: true, mayBeTorn: true, skipCorruption: true})
 	defer sc.close()
 	sc.readTo(pos)
 	return sc.offsetAfterLast(), sc.ioErr()

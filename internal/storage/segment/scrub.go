@@ -158,7 +158,7 @@ func (r *Recheck) recordBadIndex(err error) error {
 
 // scan checks batches until one ends at or after upTo. ended is true if no batch is left.
 func (r *Recheck) scan(upTo, size int64) (ended bool, err error) {
-	sc := r.s.scan(r.pos, size, scanOptions{checksums: true, gaps: true, log: r.log})
+	sc := r.s.scan(r.pos, size, scanOptions{checksums: true, gaps: true, log: r.log, skipCorruption: true})
 	defer sc.close()
 	sc.Expect(r.next)
 	for sc.next() {

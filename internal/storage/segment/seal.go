@@ -127,7 +127,7 @@ func (s *Segment) SetSealed() { s.current.update(func(f *fileSet) { f.seal = sea
 
 // lastBatchPos returns 0 if there is no batch.
 func (s *Segment) lastBatchPos(size int64) (int64, error) {
-	sc, err := s.trySeek(lastEntry, size, scanOptions{mayBeTorn: true})
+	sc, err := s.trySeek(lastEntry, size, scanOptions{mayBeTorn: true, skipCorruption: true})
 	if err != nil {
 		return 0, err
 	}

@@ -92,7 +92,7 @@ func (s *Segment) confirmInexact(e index.OffsetEntry) error {
 	if err != nil {
 		return err
 	}
-	sc := s.scan(min(e.Pos, size), size, scanOptions{stopAtCorruption: true, pastClip: true})
+	sc := s.scan(min(e.Pos, size), size, scanOptions{pastClip: true})
 	defer sc.close()
 	if sc.advanceTo(e.Offset) {
 		switch h := sc.Header(); {

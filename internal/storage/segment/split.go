@@ -38,7 +38,7 @@ func (s *Segment) Parts() ([]Part, error) {
 	if err != nil {
 		return nil, err
 	}
-	sc := s.scan(0, size, scanOptions{checksums: true, gaps: true, stopAtCorruption: true})
+	sc := s.scan(0, size, scanOptions{checksums: true, gaps: true})
 	defer sc.close()
 	var parts []Part
 	for least := s.base; sc.next(); least = sc.Header().NextOffset() {

@@ -69,7 +69,7 @@ func (s *Segment) summarize(sum *summary.Summary, pos, end int64, exact bool) er
 		cold = s.coldPagesOfCheck()
 		defer cold.Release()
 	}
-	sc := s.scan(pos, end, scanOptions{gaps: true, mayBeTorn: true, whole: true})
+	sc := s.scan(pos, end, scanOptions{gaps: true, mayBeTorn: true, whole: true, skipCorruption: true})
 	defer sc.close()
 	for sc.next() {
 		cold.ReleaseBefore(sc.Pos())
@@ -181,7 +181,7 @@ func (s *Segment) findMarker(lastPos, end int64) bool {
 	if !transactional(0) && !transactional(lastPos) {
 		return false
 	}
-	sc := s.scan(0, end, scanOptions{mayBeTorn: true})
+	sc := s.scan(0, end, scanOptions{mayBeTorn: true, skipCorruption: true})
 	defer sc.close()
 	for sc.next() {
 		if h := sc.Header(); h.IsControl() {

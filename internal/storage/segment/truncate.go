@@ -78,7 +78,7 @@ func (s *Segment) Truncate(offset, pos int64) (*Writer, error) {
 // recomputeLargest finds the largest timestamp after a truncation, from the last time index entry and the batches after
 // it. It confirms the last entry of both indexes, because the entries of new batches must follow them.
 func (s *Segment) recomputeLargest(size int64) error {
-	sc, err := s.trySeek(lastEntry, size, scanOptions{})
+	sc, err := s.trySeek(lastEntry, size, scanOptions{skipCorruption: true})
 	if err != nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func (s *Segment) recomputeLargest(size int64) error {
 	if err != nil {
 		return err
 	}
-	if sc, err = s.trySeek(largest.Offset, size, scanOptions{}); err != nil {
+	if sc, err = s.trySeek(largest.Offset, size, scanOptions{skipCorruption: true}); err != nil {
 		return err
 	}
 	defer sc.close()

@@ -130,7 +130,7 @@ func TestReplacedSegmentLeavesItsSuccessorAlone(t *testing.T) {
 	if _, ok, _ := old.Seal(); ok {
 		t.Error("the old segment got a seal")
 	}
-	sc := old.scan(1666, 4000, scanOptions{}) // where an entry of the new index points
+	sc := old.scan(1666, 4000, scanOptions{skipCorruption: true}) // where an entry of the new index points
 	sc.next()
 	sc.close()
 	if n := old.env.Metrics.Corruptions.Load(); n != 0 || !bytes.Equal(content(t, fresh, layout.OffsetIndex), entries) {
