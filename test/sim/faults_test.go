@@ -149,13 +149,20 @@ func TestEachFault(t *testing.T) {
 		if strings.HasPrefix(f.Name, cluster.PowerLossOfAll.Name) {
 			o.Settings["log.flush.interval.messages"] = "1"
 		}
-		t.Run(f.Name, func(t *testing.T) {
-			runAndVerify(t, o, func(t *testing.T, c *cluster.Cluster) {
-				faults := c.StartFaultRun(t, "alone", scenario.NewRand(t))
-				faults.ExtraDuration = c.SessionTimeout
-				faults.Inject(f, c.Nodes())
-				faults.Check()
-			})
-		})
+		test := func(leaderAcks bool) func(*testing.T) {
+			return func(t *testing.T) {
+				runAndVerify(t, o, func(t *testing.T, c *cluster.Cluster) {
+					faults := c.StartFaultRun(t, "alone", scenario.NewRand(t))
+					faults.ExtraDuration = c.SessionTimeout
+					faults.LeaderAcks = func() bool { return leaderAcks }
+					faults.Inject(f, c.Nodes())
+					faults.Check()
+				})
+			}
+		}
+		t.Run(f.Name, test(false))
+		if f.LeavesLeaderRunning() {
+			t.Run(f.Name+" with acks=1", test(true))
+		}
 	}
 }

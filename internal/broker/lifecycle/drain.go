@@ -28,22 +28,21 @@ func pollBriefly(ctx context.Context, done func() bool) {
 	}
 }
 
-func anyListed(partitions []health.Partition, ids map[kafka.TopicIDPartition]bool) bool {
-	return slices.ContainsFunc(partitions, func(p health.Partition) bool { return ids[p.ID()] })
+// listedIn returns a function that reports whether a partition is in a set.
+func listedIn(ids map[kafka.TopicIDPartition]bool) func(health.Partition) bool {
+	return func(p health.Partition) bool { return ids[p.ID()] }
 }
 
-// drain is the wait of a broker that steps aside. It lasts at most as long as Kafka waits for a silent leader.
+// drain is the wait of a broker that steps aside. It has no deadline, because Kafka would not replace a leader that
+// sends heartbeats.
 type drain struct {
-	resume   func() // nil unless the lease is suspended
-	deadline time.Time
+	resume func() // nil unless the lease is suspended
 }
 
-// postpone removes the leadership changes from a decision while they would lose acknowledged records.
-//
-// It suspends the lease at the first decision that gives up a replica, and resumes it at the first one that does not.
-// After the deadline, it leaves the decisions as they are.
+// postpone suspends the lease for as long as the decisions give up replicas, or wait to do so. It removes the
+// leadership changes that would lose a record which was acknowledged after the input of the decision was collected.
 func (w *drain) postpone(lease *replica.Lease, d *health.Decision) {
-	if !d.Fence && len(d.Resign) == 0 {
+	if !d.Fence && !d.Drain && len(d.Resign) == 0 {
 		if w.resume != nil {
 			w.resume()
 		}
@@ -52,16 +51,14 @@ func (w *drain) postpone(lease *replica.Lease, d *health.Decision) {
 	}
 	if w.resume == nil {
 		w.resume = lease.Suspend()
-		w.deadline = time.Now().Add(replica.DefaultSessionTimeout)
 	}
-	if time.Now().After(w.deadline) {
-		return
+	ids := lease.Unreplicated()
+	d.Resign = slices.DeleteFunc(d.Resign, listedIn(ids))
+	for _, id := range d.Withdrawn {
+		delete(ids, id) // it has another leader already
 	}
-	if ids := lease.Unreplicated(); d.Fence && len(ids) > 0 || anyListed(d.Resign, ids) {
+	if d.Fence && len(ids) > 0 {
 		d.Fence = false
-		d.Resign = nil
 		d.Stale = false
-	} else if d.Fence {
-		w.deadline = time.Time{} // a partition that is locked later must not undo the fencing
 	}
 }

@@ -96,7 +96,7 @@ type Manager struct {
 
 	assigning await.Mutex // serializes AssignReplicasToDirs requests
 
-	resigning sync.Map // the cause for each partition that was passed to resignSoon
+	resigning sync.Map // the replica.Resignation of each partition that was passed to resignSoon
 
 	// State that is shared with the Watchdog.
 	rolesChanged    atomic.Bool // a partition has changed since it last checked

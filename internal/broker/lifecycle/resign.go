@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/cluster/health"
 	"tidemark/internal/cluster/metadata/active"
 	"tidemark/internal/cluster/metadata/controller"
+	"tidemark/internal/cluster/replica"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/protocol"
 )
@@ -48,8 +49,8 @@ func (m *Manager) resign(ctx context.Context, partitions []health.Partition) err
 }
 
 // resignSoon implements replica.Cluster.Resign.
-func (m *Manager) resignSoon(id kafka.TopicIDPartition, cause string) {
-	m.resigning.Store(id, cause)
+func (m *Manager) resignSoon(id kafka.TopicIDPartition, r replica.Resignation) {
+	m.resigning.Store(id, r)
 	m.assign.Raise()
 }
 
@@ -59,7 +60,8 @@ func (m *Manager) resignRequested() {
 	node := m.config().NodeID
 	canTakeOver := func(id int32) bool { return id != node && image.Broker(id) != nil && image.Broker(id).Active() }
 	var partitions []health.Partition
-	for key, cause := range m.resigning.Range {
+	reasons := map[kafka.TopicIDPartition]replica.Resignation{}
+	for key, reason := range m.resigning.Range {
 		m.resigning.Delete(key)
 		id := key.(kafka.TopicIDPartition)
 		topic := image.TopicByID(id.TopicID)
@@ -69,8 +71,7 @@ func (m *Manager) resignRequested() {
 		if p := describePartition(topic, id.Partition, 1); slices.Contains(p.ISR, node) &&
 			slices.ContainsFunc(p.ISR, canTakeOver) {
 			partitions = append(partitions, p)
-			m.o.Log.Warn("a replica leaves the ISR", "partition",
-				kafka.TopicPartition{Topic: p.Topic, Partition: p.Index}.String(), "cause", cause)
+			reasons[id] = reason.(replica.Resignation)
 		}
 	}
 	if len(partitions) == 0 {
@@ -78,7 +79,15 @@ func (m *Manager) resignRequested() {
 	}
 	resume := m.lease.Suspend()
 	defer resume()
-	pollBriefly(m.loopCtx, func() bool { return !anyListed(partitions, m.lease.Unreplicated()) })
+	pollBriefly(m.loopCtx, func() bool { return !slices.ContainsFunc(partitions, listedIn(m.lease.Unreplicated())) })
+	unreplicated := m.lease.Unreplicated()
+	partitions = slices.DeleteFunc(partitions, func(p health.Partition) bool {
+		return unreplicated[p.ID()] && !reasons[p.ID()].Diverged
+	})
+	for _, p := range partitions {
+		m.o.Log.Warn("a replica leaves the ISR", "partition",
+			kafka.TopicPartition{Topic: p.Topic, Partition: p.Index}.String(), "cause", reasons[p.ID()].Cause)
+	}
 	if err := m.resign(m.loopCtx, partitions); err != nil && m.loopCtx.Err() == nil {
 		m.o.Log.Warn("cannot hand partitions to other brokers", "error", err)
 	}

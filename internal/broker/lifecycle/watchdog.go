@@ -156,6 +156,7 @@ func (w *Watchdog) step(ctx context.Context) {
 		in.View = w.view
 		in.Applied = m.observer.Applied()
 		in.NoController = m.heartbeatsOverdue()
+		in.Unreplicated = m.lease.Unreplicated()
 	}
 	in.Disk = disks.problem
 	in.Dir = disks.dir

@@ -40,6 +40,8 @@ type Input struct {
 	// Witnesses are always asked; see [Witnesses]. OnlyWitnesses means that there are further peers, which were not.
 	Witnesses     []int32
 	OnlyWitnesses bool
+	// Unreplicated holds the partitions with acknowledged records that another leader might lack.
+	Unreplicated map[kafka.TopicIDPartition]bool
 }
 
 // Decision says what a broker must do until the next step.
@@ -50,6 +52,9 @@ type Decision struct {
 	// Unless it is fenced, the broker must leave the ISRs of Resign, and must neither serve nor fetch Withdrawn.
 	Resign    []Partition
 	Withdrawn []kafka.TopicIDPartition
+	// Drain means that the broker will resign more partitions once their followers have caught up, so it must not
+	// acknowledge records ahead of them.
+	Drain bool
 	// AvoidLeadership asks the controller to elect this broker only where no other replica can lead.
 	AvoidLeadership bool
 	// KeepFollowers forbids shrinking ISRs, because the fault seems to be this broker's.
@@ -226,9 +231,9 @@ func anySilent(peers map[int32]Peer) bool {
 
 // plan decides for each affected replica whether it stays in service.
 //
-// An in-sync replica is resigned if others can take over, and is kept otherwise. A replica outside the ISR is
-// withdrawn, unless its partition needs it. The broker steps aside only if that achieves something, and asks to be
-// fenced once it keeps no replica.
+// An in-sync replica is resigned if others can take over and have all acknowledged records, and is kept otherwise. A
+// replica outside the ISR is withdrawn, unless its partition needs it. The broker steps aside only if that achieves
+// something, and asks to be fenced once it keeps no replica.
 func (n *Node) plan(in Input, d *Decision) {
 	s := &n.status
 	for i := range in.View.Partitions {
@@ -237,11 +242,15 @@ func (n *Node) plan(in Input, d *Decision) {
 			continue
 		}
 		epoch, resigned := n.resigned[p.ID()]
-		switch inSync := slices.Contains(p.ISR, n.ID) && (!resigned || p.Epoch > epoch); {
-		case inSync && n.mayLeave(in, p):
+		inSync := slices.Contains(p.ISR, n.ID) && (!resigned || p.Epoch > epoch)
+		replaceable := inSync && n.mayLeave(in, p)
+		switch {
+		case replaceable && !in.Unreplicated[p.ID()]:
 			d.Resign = append(d.Resign, *p)
 		case inSync || n.isNeeded(p):
 			s.Kept++
+			// The followers of an unreachable broker cannot catch up, so waiting for them would only stop the writes.
+			d.Drain = d.Drain || replaceable && s.Problem != Unreachable
 			d.Coordinates = d.Coordinates || p.Leader == n.ID && slices.Contains(coordinatorTopics, p.Topic)
 		default:
 			d.Withdrawn = append(d.Withdrawn, p.ID())

@@ -196,3 +196,23 @@ func TestUnreachableLeaderKeepsAPartitionThatStillCommits(t *testing.T) {
 		t.Errorf("%+v", d)
 	}
 }
+
+func TestBrokerKeepsUnreplicatedRecords(t *testing.T) {
+	for name, c := range map[string]struct {
+		disk      Problem
+		peer      Peer
+		wantDrain bool
+	}{"slow": {SlowDisk, healthy, true}, "unreachable": {"", blocked, false}} {
+		n, in := Node{ID: 1}, input(c.disk, c.peer, c.peer, partition(2, 1, 2, 3), partition(2, 1, 2, 3))
+		in.Unreplicated = map[kafka.TopicIDPartition]bool{in.View.Partitions[0].ID(): true}
+		n.Step(in)
+		d := n.Step(in)
+		if outcome(d) != "resign 1, withdraw 0, keep 1" || d.Resign[0].Index != 1 || d.Drain != c.wantDrain {
+			t.Errorf("%s: %+v", name, d)
+		}
+		in.Unreplicated = nil
+		if d := n.Step(in); !d.Fence {
+			t.Errorf("%s, once the followers have caught up: %+v", name, d)
+		}
+	}
+}

@@ -59,7 +59,8 @@ type Status struct {
 	Recovering bool `json:"Recovering"`
 	// Partial means that the broker has log directories that the problem does not affect.
 	Partial bool `json:"Partial"`
-	// Kept counts the affected replicas that stay in service, because too few healthy replicas could take over.
+	// Kept counts the affected replicas that stay in service, because too few healthy replicas could take over,
+	// or because those lack acknowledged records.
 	Kept int `json:"Kept"`
 	// StepAsides counts how often the broker has stepped aside since startup.
 	StepAsides int64 `json:"StepAsides"`

@@ -22,7 +22,7 @@ type Cluster struct {
 	Connect        func(ctx context.Context, leader *metadata.Broker) (Conn, error)
 	AlterPartition func(context.Context, controller.AlterPartition) (controller.AlterPartitionResult, error)
 	// Resign implements [Partition.StepAside]. It must not block, and may be nil.
-	Resign func(id kafka.TopicIDPartition, cause string)
+	Resign func(id kafka.TopicIDPartition, r Resignation)
 	// AcceptsLoss reports whether the operator has given up the holes that no replica can fill. It may be nil.
 	AcceptsLoss func(id kafka.TopicIDPartition) bool
 	// Created is called when new partitions have received their logs. It must not block.

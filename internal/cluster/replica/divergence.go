@@ -58,7 +58,8 @@ func (p *Partition) checkDivergence(log *commitlog.Log, r ReadRequest) (*EpochEn
 	d, err := diverging(log, r)
 	if d != nil && r.RefusesTruncation && p.state.inSync(r.Replica) && p.cluster != nil {
 		p.cluster.yields.add(p, r.Replica, p.cluster.Clock())
-		p.StepAside(fmt.Sprintf("it lacks committed records that broker %d has", r.Replica))
+		p.StepAside(Resignation{Cause: fmt.Sprintf("it lacks committed records that broker %d has", r.Replica),
+			Diverged: true})
 	}
 	return d, err
 }

@@ -209,9 +209,14 @@ func (t *isrTracker) waitsFor(in isrInput, f *follower) bool {
 	return in.state.inSync(f.id) || t.inFlight != nil && t.inFlight.joining == f.id || f.aboutToJoin(in)
 }
 
-// replicated reports whether the followers that are in sync, or about to be, have all records below an offset.
+// replicated reports whether the followers that could be elected have all records below an offset. Those are the ones
+// that are in sync or about to be. If the leader is alone in the ISR, the controller would turn to the eligible leader
+// replicas (KIP-966), so any unfenced follower counts.
 func (t *isrTracker) replicated(in isrInput, end int64) bool {
-	return !slices.ContainsFunc(t.followers, func(f follower) bool { return f.end < end && t.waitsFor(in, &f) })
+	return !slices.ContainsFunc(t.followers, func(f follower) bool {
+		b := in.broker(f.id)
+		return f.end < end && (t.waitsFor(in, &f) || len(in.state.ISR) == 1 && b != nil && b.Active())
+	})
 }
 
 // lowWatermark returns the smallest log start offset of the leader and its unfenced followers.

@@ -112,7 +112,7 @@ func (p *Partition) checkLag() (moved bool) {
 	}
 	p.hwMu.Lock()
 	defer p.hwMu.Unlock()
-	if !p.cluster.keepFollowers.Load() {
+	if !p.cluster.keepFollowers.Load() || p.hw.Load() < p.acknowledgedEnd {
 		p.submit(p.tracker.shrink(p.isrInput()))
 	}
 	return p.raiseHighWatermark()

@@ -37,7 +37,7 @@ func (p *Partition) acknowledgeUncommitted(offset int64) bool {
 		return true
 	}
 	end := offset + 1
-	if !p.cluster.Lease.allows(p, p.tracker.replicated(p.isrInput(), end)) {
+	if !p.cluster.Lease.allows(p, end, p.tracker.replicated(p.isrInput(), end)) {
 		return false
 	}
 	p.acknowledgedEnd = max(p.acknowledgedEnd, end)

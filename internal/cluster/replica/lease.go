@@ -41,7 +41,7 @@ type Lease struct {
 	interruptedAt  time.Time   // since when the broker may have lost leaderships without knowing it, or zero
 	requiredOffset int64       // once the broker has applied the metadata up to here, it knows of those losses
 
-	uncommitted map[*Partition]struct{} // may have acknowledged records above the high watermark
+	uncommitted map[*Partition]int64    // the end of the records that each has acknowledged above its high watermark
 	waiting     map[*Partition]struct{} // have appends that wait; nil unless a recheck is scheduled
 }
 
@@ -55,7 +55,7 @@ type Heartbeat struct {
 
 // NewLease returns the lease of a broker. The clock must be monotonic, and heartbeatNow must not block.
 func NewLease(clock func() time.Time, timer Timer, heartbeatNow func()) *Lease {
-	return &Lease{clock: clock, timer: timer, heartbeatNow: heartbeatNow, uncommitted: map[*Partition]struct{}{}}
+	return &Lease{clock: clock, timer: timer, heartbeatNow: heartbeatNow, uncommitted: map[*Partition]int64{}}
 }
 
 // useRegularSession records a write to a replicated partition whose producer does not wait for the followers.
@@ -73,7 +73,7 @@ func (l *Lease) useRegularSession() {
 func (l *Lease) OfferShortSession() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	maps.DeleteFunc(l.uncommitted, func(p *Partition, _ struct{}) bool {
+	maps.DeleteFunc(l.uncommitted, func(p *Partition, _ int64) bool {
 		_, committed := p.acknowledgedState()
 		return committed
 	})
@@ -142,7 +142,10 @@ func (l *Lease) Unreplicated() map[kafka.TopicIDPartition]bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	ids := map[kafka.TopicIDPartition]bool{}
-	for p := range l.uncommitted {
+	for p, end := range l.uncommitted {
+		if p.hw.Load() >= end { // this needs no lock, so it also works while the disk hangs
+			continue
+		}
 		if replicated, _ := p.acknowledgedState(); !replicated {
 			ids[kafka.TopicIDPartition{TopicID: p.TopicID, Partition: p.ID}] = true
 		}
@@ -159,13 +162,13 @@ func (l *Lease) Idle() bool {
 
 // allows reports whether an uncommitted append may be acknowledged, and if so remembers its partition. replicated means
 // that all in-sync followers have the append, so that a clean election cannot lose it.
-func (l *Lease) allows(p *Partition, replicated bool) bool {
+func (l *Lease) allows(p *Partition, end int64, replicated bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !replicated && l.mayHaveLostLeaderships() {
 		return false
 	}
-	l.uncommitted[p] = struct{}{}
+	l.uncommitted[p] = max(l.uncommitted[p], end)
 	return true
 }
 

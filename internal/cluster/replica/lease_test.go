@@ -25,7 +25,7 @@ func (f *leaseFixture) renew(h Heartbeat) {
 
 func (f *leaseFixture) wantAllowed(want bool, when string) {
 	f.t.Helper()
-	if f.allows(nil, false) != want || !f.allows(nil, true) {
+	if f.allows(nil, 1, false) != want || !f.allows(nil, 1, true) {
 		f.t.Errorf("wrong decision %s", when)
 	}
 }

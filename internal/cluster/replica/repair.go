@@ -160,7 +160,9 @@ func (r *replication) attemptRepair(p *Partition, state *pendingRepair) {
 	// If a leader's corruption reaches above the high watermark, only another leader can commit records again. The
 	// followers cannot fetch past it, and those in the ISR do not serve uncommitted records for a repair.
 	if p.State().Leader == p.nodeID && corrupt[len(corrupt)-1].To > p.HighWatermark() {
-		p.StepAside("uncommitted records are corrupt")
+		if replicated, _ := p.acknowledgedState(); replicated { // otherwise only the operator may give up records
+			p.StepAside(Resignation{Cause: "uncommitted records are corrupt"})
+		}
 	}
 }
 

@@ -11,11 +11,20 @@ import (
 // Package health decides when a broker gives up its replicas. The functions in this file supply its input and apply
 // its decisions. They take no partition lock, because a hung disk can keep those held.
 
+// Resignation is the reason for [Partition.StepAside].
+type Resignation struct {
+	Cause string
+	// Diverged means that a follower has committed records at offsets for which this leader has others or none. Those
+	// take precedence over the records that the leader has acknowledged with acks=1.
+	Diverged bool
+}
+
 // StepAside asks the controller to remove this replica from the ISR, and to elect another leader if it leads. Nothing
-// happens unless another in-sync replica is available. It does not block. The replica rejoins by fetching.
-func (p *Partition) StepAside(cause string) {
+// happens unless another in-sync replica is available, and the followers get all acknowledged records. It does not
+// block. The replica rejoins by fetching.
+func (p *Partition) StepAside(r Resignation) {
 	if p.cluster != nil && p.cluster.Resign != nil {
-		p.cluster.Resign(kafka.TopicIDPartition{TopicID: p.TopicID, Partition: p.ID}, cause)
+		p.cluster.Resign(kafka.TopicIDPartition{TopicID: p.TopicID, Partition: p.ID}, r)
 	}
 }
 
@@ -34,7 +43,8 @@ func (m *Manager) Withdraw(ids []kafka.TopicIDPartition) {
 	}
 }
 
-// KeepFollowers suspends or resumes the removal of lagging followers from the ISRs.
+// KeepFollowers suspends or resumes the removal of lagging followers from the ISRs, so that they can take over. It does
+// not apply to a partition whose followers lack acknowledged records.
 func (m *Manager) KeepFollowers(keep bool) { m.cluster.keepFollowers.Store(keep) }
 
 // NoteFetch records that a fetch request from another broker has arrived.

@@ -14,6 +14,9 @@ type FaultRun struct {
 	*Workload
 	// ExtraDuration is added to the random duration of each fault, which is at most two session timeouts.
 	ExtraDuration time.Duration
+	// LeaderAcks reports whether a producer with acks=1 runs during the next fault, if that leaves a leader running.
+	// By default it does so at random, because such a producer turns off its leader's fast failover and fencing.
+	LeaderAcks func() bool
 	// Counts says how often each kind of fault was injected.
 	Counts map[string]int
 
@@ -42,6 +45,7 @@ func (c *Cluster) StartFaultRun(t *testing.T, topic string, rng *rand.Rand) *Fau
 	c.CreateTopic(t, topic, map[string]string{"min.insync.replicas": "2", "segment.ms": c.interval(2 * time.Second)},
 		c.spreadAssignment()...)
 	r := &FaultRun{Workload: c.StartWorkload(t, topic), t: t, rng: rng, Counts: map[string]int{}}
+	r.LeaderAcks = func() bool { return rng.IntN(2) == 0 }
 	if !c.hasJava() {
 		r.ChangeMetadata()
 		r.startRereaders(rng)
@@ -108,6 +112,10 @@ func pick[T any](rng *rand.Rand, all []T) T { return all[rng.IntN(len(all))] }
 
 func (s *injection) run(f Fault) {
 	c, t := s.Cluster, s.t
+	checkLeaderAcks := func() {}
+	if f.LeavesLeaderRunning() && s.LeaderAcks() {
+		checkLeaderAcks = s.writeWithLeaderAcks(f.runningLeader(s))
+	}
 	s.startRequests()
 	f.begin(s)
 	c.Logf(t, "it lasts %v", s.length)
@@ -124,6 +132,7 @@ func (s *injection) run(f Fault) {
 	s.end()
 	c.EndFaults(t)
 	s.healStore()
+	checkLeaderAcks()
 	s.after()
 	for _, w := range s.workloads() {
 		c.awaitAgreement(t, w.Topic)

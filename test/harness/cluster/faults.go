@@ -18,6 +18,9 @@ type Fault struct {
 	takesMajority bool             // the quorum may be lost; otherwise metadata stays writable during the fault
 	applies       func(*Node) bool // selects the nodes that it can hit; nil selects all
 	begin         func(*injection)
+	// runningLeader selects a broker that keeps running and reaches the controller, if there is one. It must lose no
+	// record that it has acknowledged with acks=1.
+	runningLeader func(*injection) *Node
 }
 
 // BasicFaults are crashes, network partitions, lost files and an operator's changes. Some apply only to certain nodes
@@ -29,6 +32,9 @@ var BasicFaults = slices.Concat(CombinedFaults, []Fault{partitionFromControllers
 func (f Fault) Targets(among []*Node) []*Node {
 	return slices.DeleteFunc(slices.Clone(among), func(n *Node) bool { return f.applies != nil && !f.applies(n) })
 }
+
+// LeavesLeaderRunning reports whether the fault must lose no record of some leader, even with acks=1.
+func (f Fault) LeavesLeaderRunning() bool { return f.runningLeader != nil }
 
 func isGoBroker(n *Node) bool { return n.isBroker() && n.Program == Go }
 
@@ -43,23 +49,28 @@ func (n *Node) next() *Node {
 
 // The faults of processes and of the network.
 var (
-	KillOne    = Fault{Name: "kill", survivable: true, begin: func(s *injection) { s.node.Kill(s.t) }}
-	stopOne    = Fault{Name: "stop", survivable: true, begin: func(s *injection) { s.node.Stop(s.t) }}
-	pauseOne   = Fault{Name: "pause", survivable: true, begin: func(s *injection) { s.node.Pause(s.t) }}
-	isolateOne = Fault{Name: "isolate", survivable: true, begin: func(s *injection) { s.Cluster.Isolate(s.node) }}
+	KillOne = Fault{Name: "kill", survivable: true, runningLeader: otherBroker,
+		begin: func(s *injection) { s.node.Kill(s.t) }}
+	stopOne = Fault{Name: "stop", survivable: true, runningLeader: otherBroker,
+		begin: func(s *injection) { s.node.Stop(s.t) }}
+	pauseOne = Fault{Name: "pause", survivable: true, runningLeader: otherBroker,
+		begin: func(s *injection) { s.node.Pause(s.t) }}
+	isolateOne = Fault{Name: "isolate", survivable: true, runningLeader: otherBroker,
+		begin: func(s *injection) { s.Cluster.Isolate(s.node) }}
 
-	partitionFromLeaders = Fault{Name: "partition from leaders", applies: (*Node).isBroker,
+	partitionFromLeaders = Fault{Name: "partition from leaders", runningLeader: otherBroker, applies: (*Node).isBroker,
 		begin: func(s *injection) {
 			s.Cluster.Block(s.node, s.Cluster.Brokers...)
 			s.scaleToMaxLag()
 		}}
-	partitionFromFollowers = Fault{Name: "partition from followers", applies: (*Node).isBroker, begin: func(s *injection) {
-		for _, follower := range s.Cluster.Brokers {
-			s.Cluster.Block(follower, s.node)
-		}
-		s.scaleToMaxLag()
-	}}
-	partitionFromControllers = Fault{Name: "partition from controllers", survivable: true,
+	partitionFromFollowers = Fault{Name: "partition from followers", applies: (*Node).isBroker,
+		runningLeader: targetBroker, begin: func(s *injection) {
+			for _, follower := range s.Cluster.Brokers {
+				s.Cluster.Block(follower, s.node)
+			}
+			s.scaleToMaxLag()
+		}}
+	partitionFromControllers = Fault{Name: "partition from controllers", runningLeader: otherBroker, survivable: true,
 		applies: func(n *Node) bool { return !n.isController() },
 		begin:   func(s *injection) { s.Cluster.Block(s.node, s.Cluster.Controllers...) }}
 	killTwo = Fault{Name: "kill two", takesMajority: true, begin: func(s *injection) {
@@ -73,7 +84,7 @@ var BrokerFaults = []Fault{KillOne, stopOne, pauseOne, isolateOne, partitionFrom
 	partitionFromFollowers, killTwo, longPause, LoseFiles, recreateTopic, createOnKilled, reassignReplicas}
 
 // longPause also outlasts the timeouts of requests and the sessions of the groups' members.
-var longPause = Fault{Name: "long pause", survivable: true, begin: func(s *injection) {
+var longPause = Fault{Name: "long pause", runningLeader: otherBroker, survivable: true, begin: func(s *injection) {
 	s.node.Pause(s.t)
 	s.length += max(defaultSession, s.Cluster.MaxLag) + time.Second
 }}

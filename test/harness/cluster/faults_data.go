@@ -23,10 +23,12 @@ import (
 
 // The faults that change files, topics or replicas while a broker is down.
 var (
-	LoseFiles     = Fault{Name: "lose files", survivable: true, applies: isGoBroker, begin: (*injection).loseFiles}
-	recreateTopic = Fault{Name: "recreate a topic", survivable: true, applies: isGoBroker,
+	LoseFiles = Fault{Name: "lose files", survivable: true, applies: isGoBroker, runningLeader: otherBroker,
+		begin: (*injection).loseFiles}
+	recreateTopic = Fault{Name: "recreate a topic", runningLeader: otherBroker, survivable: true, applies: isGoBroker,
 		begin: (*injection).recreateTopic}
-	createOnKilled = Fault{Name: "create on a killed broker", survivable: true, begin: (*injection).createOnKilled,
+	createOnKilled = Fault{Name: "create on a killed broker", survivable: true, runningLeader: otherBroker,
+		begin:   (*injection).createOnKilled,
 		applies: func(n *Node) bool { return isGoBroker(n) && !n.isController() }}
 	reassignReplicas = Fault{Name: "reassign", applies: (*Node).isBroker, begin: (*injection).reassign}
 )

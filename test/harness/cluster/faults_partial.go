@@ -8,27 +8,36 @@ import (
 // PartialFaults leave a simulated node or its data partly working. The cluster has to notice them and recover without
 // an operator.
 var PartialFaults = []Fault{
-	{Name: "flip bits", applies: (*Node).isBroker, begin: func(s *injection) { s.corruptReplicas(flipBit, s.node) }},
-	{Name: "flip bits on two", applies: (*Node).isBroker,
+	{Name: "flip bits", applies: (*Node).isBroker, runningLeader: otherBroker,
+		begin: func(s *injection) { s.corruptReplicas(flipBit, s.node) }},
+	{Name: "flip bits on two", runningLeader: otherBroker, applies: (*Node).isBroker,
 		begin: func(s *injection) { s.corruptReplicas(flipBit, s.node, s.node.next()) }},
-	{Name: "one intact copy", applies: (*Node).isBroker, begin: (*injection).corruptTwoCopies},
-	{Name: "fail reads", applies: (*Node).isBroker, begin: func(s *injection) { s.corruptReplicas(failReads, s.node) }},
-	{Name: "flip a metadata bit", applies: canLoseDisk, begin: func(s *injection) { s.corruptMetadata(flipBit) }},
-	{Name: "fail metadata reads", applies: canLoseDisk, begin: func(s *injection) { s.corruptMetadata(failReads) }},
-	{Name: "fail syncs", begin: (*injection).failSyncs},
-	{Name: "hung disk", survivable: true, begin: func(s *injection) { s.impair().HangDisk() }},
-	{Name: "slow disk", survivable: true, begin: func(s *injection) { s.impair().SlowDisk(2 * time.Second) }},
-	{Name: "full disk", survivable: true, applies: (*Node).isBroker, begin: func(s *injection) { s.impair().FillDisk() }},
-	{Name: "slow disks on all", takesMajority: true, begin: func(s *injection) {
+	{Name: "one intact copy", runningLeader: otherBroker, applies: (*Node).isBroker, begin: (*injection).corruptTwoCopies},
+	{Name: "fail reads", applies: (*Node).isBroker, runningLeader: otherBroker,
+		begin: func(s *injection) { s.corruptReplicas(failReads, s.node) }},
+	{Name: "flip a metadata bit", applies: canLoseDisk, runningLeader: otherBroker,
+		begin: func(s *injection) { s.corruptMetadata(flipBit) }},
+	{Name: "fail metadata reads", applies: canLoseDisk, runningLeader: otherBroker,
+		begin: func(s *injection) { s.corruptMetadata(failReads) }},
+	{Name: "fail syncs", runningLeader: otherBroker, begin: (*injection).failSyncs},
+	{Name: "hung disk", runningLeader: targetBroker, survivable: true,
+		begin: func(s *injection) { s.impair().HangDisk() }},
+	{Name: "slow disk", survivable: true, runningLeader: targetBroker,
+		begin: func(s *injection) { s.impair().SlowDisk(2 * time.Second) }},
+	{Name: "full disk", survivable: true, applies: (*Node).isBroker, runningLeader: targetBroker,
+		begin: func(s *injection) { s.impair().FillDisk() }},
+	{Name: "slow disks on all", runningLeader: targetBroker, takesMajority: true, begin: func(s *injection) {
 		for _, n := range s.Cluster.Nodes() {
 			n.SlowDisk(time.Duration(s.rng.Int64N(int64(2 * time.Second))))
 		}
 	}},
-	{Name: "clock ahead", begin: (*injection).advanceClock},
+	{Name: "clock ahead", runningLeader: targetBroker, begin: (*injection).advanceClock},
 	// A leader rejects records that are more than an hour ahead of its clock, as in Kafka.
-	{Name: "clock behind", begin: func(s *injection) { s.node.SetClockOffset(-50 * time.Minute) }},
-	{Name: "one-way partition", survivable: true, begin: func(s *injection) { s.Cluster.BlockIncoming(s.impair()) }},
-	{Name: "silence", survivable: true, begin: func(s *injection) { s.impair().Silence() }},
+	{Name: "clock behind", runningLeader: targetBroker,
+		begin: func(s *injection) { s.node.SetClockOffset(-50 * time.Minute) }},
+	{Name: "one-way partition", survivable: true, runningLeader: targetBroker,
+		begin: func(s *injection) { s.Cluster.BlockIncoming(s.impair()) }},
+	{Name: "silence", runningLeader: otherBroker, survivable: true, begin: func(s *injection) { s.impair().Silence() }},
 	powerLossWithLateNode,
 }
 

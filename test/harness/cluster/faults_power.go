@@ -1,7 +1,7 @@
 package cluster
 
 // powerLoss can destroy acknowledged records on one replica, because brokers acknowledge before they sync.
-var powerLoss = Fault{Name: "power loss", survivable: true,
+var powerLoss = Fault{Name: "power loss", runningLeader: otherBroker, survivable: true,
 	applies: func(n *Node) bool { return n.Cluster.Simulated() },
 	begin: func(s *injection) {
 		s.awaitReplicas()

@@ -6,21 +6,22 @@ import "testing"
 var CombinedFaults = []Fault{KillOne, stopOne, pauseOne, isolateOne, killTwo, partitionFromLeaders,
 	partitionFromFollowers, LoseFiles,
 	{Name: "kill all", takesMajority: true, begin: func(s *injection) { s.Cluster.killAll(s.t) }},
-	{Name: "block outgoing", survivable: true, begin: func(s *injection) {
+	{Name: "block outgoing", runningLeader: otherBroker, survivable: true, begin: func(s *injection) {
 		s.Cluster.BlockOutgoing(s.node, s.Cluster.Nodes()...)
 	}},
-	{Name: "block incoming", survivable: true, begin: func(s *injection) {
+	{Name: "block incoming", runningLeader: otherBroker, survivable: true, begin: func(s *injection) {
 		for _, n := range s.Cluster.Nodes() {
 			s.Cluster.BlockOutgoing(n, s.node)
 		}
 	}},
-	{Name: "partition from one controller", applies: func(n *Node) bool { return !n.isOnlyController() },
+	{Name: "partition from one controller", runningLeader: otherBroker,
+		applies: func(n *Node) bool { return !n.isOnlyController() },
 		begin: func(s *injection) {
 			other := pick(s.rng, s.Cluster.Others(s.node))
 			s.Cluster.BlockQuorum(s.node, other)
 			s.Cluster.BlockQuorum(other, s.node)
 		}},
-	{Name: "wipe", survivable: true, applies: canLoseDisk, begin: (*injection).wipe},
+	{Name: "wipe", runningLeader: otherBroker, survivable: true, applies: canLoseDisk, begin: (*injection).wipe},
 	{Name: "wipe and kill all", survivable: true, applies: canLoseDisk, begin: func(s *injection) {
 		s.wipe()
 		await := s.after
