@@ -36,7 +36,7 @@ type dlqTrio struct {
 func startDLQTrio(t *testing.T) dlqTrio {
 	c := dlqTrio{t: t, Trio: brokertest.NewTrio(t, map[string]string{"share.coordinator.state.topic.num.partitions": "1",
 		"group.share.record.lock.duration.ms": "3600000", "group.share.max.record.lock.duration.ms": "3600000"})}
-	c.start()
+	c.Start()
 	first := c.Trio[0]
 	eventually.NoError(t, func() error {
 		r, err := (&kmsg.UpdateFeaturesRequest{TimeoutMillis: 60_000,
@@ -71,14 +71,6 @@ func (c dlqTrio) change(call func(*coordinator.ShareStore, sharestate.Key, func(
 
 func initialize(s *coordinator.ShareStore, k sharestate.Key, done func(error)) {
 	s.Initialize(k, 1, 0, done)
-}
-
-// start starts the nodes. They drop no DLQ record, however long a step of the test takes.
-func (c dlqTrio) start() {
-	c.Trio.Start()
-	for _, n := range c.Trio {
-		n.Coordinators().ShareFetches.DLQ.RetryTimeout = time.Hour
-	}
 }
 
 func (c dlqTrio) client(node int, options ...kgo.Opt) *kgo.Client {
@@ -223,7 +215,7 @@ func TestDLQRecordsSurviveShutdown(t *testing.T) {
 		c := startDLQTrio(t)
 		c.rejectWithoutLeader(c.member(0), 0)
 		c.Stop()
-		c.start()
+		c.Start()
 		c.member(0).send().expect("1#1")
 		c.wantDLQRecords("dlq.a", "v0")
 	})

@@ -173,15 +173,19 @@ func randomUUID() string {
 // deleted topics.
 func (cs *Coordinators) NotifyGroups(d *metadata.Delta, image *metadata.Image) {
 	var deleted []group.DeletedTopic
+	created := map[string]*metadata.Topic{}
 	for _, change := range d.Topics() {
 		switch {
 		case change.Before == nil:
-			cs.Groups.TopicsCreated(image.Offset())
+			created[change.After.Name] = change.After
 		case change.After == nil:
 			deleted = append(deleted, group.DeletedTopic{Name: change.Before.Name, ID: change.Before.ID})
 		}
 	}
 	if len(deleted) > 0 {
 		cs.Groups.TopicsDeleted(deleted)
+	}
+	if len(created) > 0 {
+		cs.Groups.TopicsCreated(image.Offset(), created)
 	}
 }

@@ -49,6 +49,7 @@ func (s *groupShard) Loaded() {
 	for _, w := range s.machine.Loaded() {
 		s.writeNow(w)
 	}
+	s.erase(s.machine.EraseRecreated(s.g.o.Machine.Image().Topic, tombstoneBatchBytes))
 	s.expireLater()
 }
 

@@ -337,8 +337,18 @@ func (g *Groups) List(f group.Filter, done func([]group.Listed, error)) {
 	}, done)
 }
 
-// TopicsCreated records the metadata offset of a topic creation, so that regex subscriptions are resolved again.
-func (g *Groups) TopicsCreated(offset int64) { g.topicsCreated.Store(offset) }
+// TopicsCreated records the metadata offset of a topic creation, so that regex subscriptions are resolved again. It
+// also removes the offsets that earlier topics of these names have left.
+func (g *Groups) TopicsCreated(offset int64, topics map[string]*metadata.Topic) {
+	g.topicsCreated.Store(offset)
+	created := func(name string) *metadata.Topic { return topics[name] }
+	for _, partition := range g.runtime.Partitions() {
+		g.runtime.Do(partition, Command[*groupShard]{Run: func(s *groupShard) *Write {
+			s.erase(s.machine.EraseRecreated(created, tombstoneBatchBytes))
+			return nil
+		}})
+	}
+}
 
 // TopicsDeleted removes the offsets of deleted topics.
 func (g *Groups) TopicsDeleted(topics []group.DeletedTopic) {

@@ -1,11 +1,13 @@
 package group
 
 import (
+	"bytes"
 	"maps"
 	"slices"
 
 	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
 )
 
 // Delete removes groups with their offsets. It returns one error per group, which is nil on success.
@@ -120,6 +122,53 @@ func (m *StateMachine) TopicsDeleted(topics []DeletedTopic, batchBytes int) []*W
 		}
 	}
 	return m.eraseAll(b)
+}
+
+// EraseRecreated removes the offsets that belong to an earlier topic of the same name, in writes of about batchBytes. A
+// coordinator that was down or loading has missed the deletion of that topic. current returns nil for the topics that
+// need no check.
+func (m *StateMachine) EraseRecreated(current func(name string) *metadata.Topic, batchBytes int) []*Write {
+	var keys [][]byte
+	note := func(table offsetTable) {
+		for id, topics := range table {
+			for name, partitions := range topics {
+				t := current(name)
+				if t == nil {
+					continue
+				}
+				for partition, o := range partitions {
+					if otherTopic(o.TopicID, t.ID) && !m.hasOffsetOf(id, t, partition) {
+						keys = append(keys, stored.OffsetKey(id, name, partition))
+					}
+				}
+			}
+		}
+	}
+	m.eachOffsetTable(note)
+	slices.SortFunc(keys, bytes.Compare)
+	var b batches
+	for _, key := range slices.CompactFunc(keys, bytes.Equal) {
+		b.add(Record{Key: key}, batchBytes)
+	}
+	return m.eraseAll(b)
+}
+
+// hasOffsetOf reports whether a group has an offset with the id of a topic, in a transaction or not. A tombstone would
+// remove it too, because keys have no topic id.
+func (m *StateMachine) hasOffsetOf(id string, t *metadata.Topic, partition int32) (has bool) {
+	m.eachOffsetTable(func(table offsetTable) {
+		o, ok := table.get(id, t.Name, partition)
+		has = has || ok && o.TopicID == t.ID
+	})
+	return has
+}
+
+// eachOffsetTable visits the committed offsets, and those of each open transaction.
+func (m *StateMachine) eachOffsetTable(visit func(offsetTable)) {
+	visit(m.offsets)
+	for _, table := range m.pending.byProducer {
+		visit(table)
+	}
 }
 
 // groupsWithOffsetsOf returns the sorted ids of the groups with an offset for one of the topics, in a transaction or

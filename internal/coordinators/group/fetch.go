@@ -38,8 +38,8 @@ type FetchRequest struct {
 	Stable      bool // return ErrUnstableOffset for offsets with a pending transactional commit
 }
 
-// Fetch returns committed offsets. It ignores offsets whose topic id differs from the requested one. If all offsets are
-// requested, they are sorted by topic and partition.
+// Fetch returns committed offsets. It ignores offsets whose topic id differs from the requested one, or from the current
+// one for a topic that is given by name. If all offsets are requested, they are sorted by topic and partition.
 //
 // Errors: ErrUnknownMember, ErrStaleMemberEpoch, ErrIllegalGeneration.
 func (m *StateMachine) Fetch(r *FetchRequest) ([]FetchedTopic, error) {
@@ -61,12 +61,16 @@ func (m *StateMachine) Fetch(r *FetchRequest) ([]FetchedTopic, error) {
 func (m *StateMachine) fetchTopic(group string, t TopicPartitions, stable bool) FetchedTopic {
 	committed := m.offsets[group][t.Topic]
 	pending := m.pending.of(group, t.Topic)
+	id := t.TopicID
+	if topic := m.o.Image().Topic(t.Topic); topic != nil && id == kafka.ZeroUUID {
+		id = topic.ID
+	}
 	out := make([]FetchedPartition, len(t.Partitions))
 	for i, p := range t.Partitions {
 		switch o, ok := committed[p]; {
 		case stable && pending.has(p):
 			out[i] = noOffset(p, ErrUnstableOffset)
-		case !ok, otherTopic(o.TopicID, t.TopicID):
+		case !ok, otherTopic(o.TopicID, id):
 			out[i] = noOffset(p, nil)
 		default:
 			out[i] = FetchedPartition{Partition: p, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata}

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"slices"
 
 	"tidemark/internal/base/memlimit"
@@ -61,7 +62,7 @@ func (g *shareGroup) missingStates(image *metadata.Image, topics []string) (miss
 		case g.states != nil && g.states.Initializing.Has(p) && recent:
 			waits = true
 		default:
-			missing = append(missing, ShareStart{p, g.firstOffset(p)})
+			missing = append(missing, ShareStart{p, g.firstOffset(p, image)})
 		}
 	}
 	return missing, waits
@@ -78,15 +79,15 @@ func (g *shareGroup) isInitialized(t *metadata.Topic) bool {
 }
 
 // firstOffset returns the [ShareStart] offset of a partition without state. A partition that is added to a topic of the
-// group starts at 0, because "latest" would skip what is written until a member fetches it (KAFKA-20742).
-func (g *shareGroup) firstOffset(p kafka.TopicIDPartition) int64 {
-	s := g.states
-	if s == nil || g.failedStarts[p] {
-		return -1
-	}
+// group starts at 0, because "latest" would skip what is written until a member fetches it (KAFKA-20742). So does a
+// topic that is created or recreated while a member subscribes to its name.
+func (g *shareGroup) firstOffset(p kafka.TopicIDPartition, image *metadata.Image) int64 {
+	s := cmp.Or(g.states, new(stored.ShareStates))
 	topicHasState := len(s.Initialized[p.TopicID]) > 0
-	addedWhileInitializing := len(s.Initializing[p.TopicID]) > 0 && !s.Initializing.Has(p)
-	if topicHasState || addedWhileInitializing {
+	initializing := len(s.Initializing[p.TopicID]) > 0
+	addedWhileInitializing := initializing && !s.Initializing.Has(p)
+	createdAfterSubscription := !initializing && g.topics[image.TopicByID(p.TopicID).Name] > 0
+	if !g.failedStarts[p] && (topicHasState || addedWhileInitializing || createdAfterSubscription) {
 		return 0
 	}
 	return -1

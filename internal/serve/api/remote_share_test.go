@@ -138,22 +138,18 @@ func TestDLQRecordsCopyRemoteRecords(t *testing.T) {
 			group("errors.deadletterqueue.copy.record.enable", "true"), &metadata.ConfigRecord{
 				ResourceType: metadata.ResourceTopic, ResourceName: "dlq.a", Name: "errors.deadletterqueue.group.enable",
 				Value: new("true")})
-		for _, c := range []struct {
-			faults faketier.Faults
-			remote string
-		}{
-			{faketier.Faults{Delay: 600 * time.Millisecond}, "value"}, {faketier.Faults{Hang: true}, ""},
-			{faketier.Faults{Fail: bucket.ErrNotFound}, ""}, {faketier.Faults{Unknown: true}, ""},
-		} {
-			w.tier.Set(c.faults)
-			box, began := new(dlqSink), time.Now()
+		for _, faults := range []faketier.Faults{{Delay: 600 * time.Millisecond}, {Hang: true},
+			{Fail: bucket.ErrNotFound}, {Unknown: true}} {
+			w.tier.Set(faults)
+			recovery := time.AfterFunc(10*time.Minute, func() { w.tier.Set(faketier.Faults{}) })
+			box := new(dlqSink)
 			s := deadletter.NewSender(deadletter.Options{Image: w.Image, Node: w.Node, Clock: time.Now, Logger: w.Logger})
 			s.SetBroker(box)
 			w.must(s.Send(t.Context(), "g", w.partition(0), []share.DLQRange{{First: 9, Last: 10}, {First: 20, Last: 20}},
 				func([]share.DLQRange) {}))
-			if !slices.Equal(box.values, []string{c.remote, c.remote, "value"}) ||
-				(time.Since(began) < s.RetryTimeout) != (c.remote != "") {
-				t.Errorf("%+v: %q after %v", c.faults, box.values, time.Since(began))
+			if early := recovery.Stop(); !slices.Equal(box.values, []string{"value", "value", "value"}) ||
+				early != (faults.Delay > 0) {
+				t.Errorf("%+v: %q; before the recovery: %v", faults, box.values, early)
 			}
 		}
 	})

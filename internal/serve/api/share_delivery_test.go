@@ -251,3 +251,50 @@ func TestGroupIsForgottenIfItsLoadFailsAfterTheClose(t *testing.T) {
 		t.Error("the connection still holds the group")
 	}
 }
+
+// newGroupStore has no start offset yet, and its writes end when the test says so.
+type newGroupStore struct {
+	*deliveries
+	starts chan int64
+}
+
+func (newGroupStore) Read(_ sharestate.Key, _ int32, done func(sharestate.State, error)) {
+	done(sharestate.State{StartOffset: sharestate.Unset}, nil)
+}
+
+func (s newGroupStore) Write(k sharestate.Key, state sharestate.State, done func(error)) {
+	s.starts <- state.StartOffset
+	s.deliveries.Write(k, state, done)
+}
+
+func TestStartOffsetOutlastsAnOutageOfTheStore(t *testing.T) {
+	d := newDeliveries(t)
+	store := newGroupStore{d, make(chan int64, 10)}
+	d.ShareFetches.Store = store
+	answer := d.fetch(t.Context(), 1, false)
+	for _, result := range []error{coordinator.ErrNotAvailable, nil} {
+		if start := <-store.starts; start != 1 {
+			t.Fatalf("the start offset is %d", start)
+		}
+		ask[*kmsg.ProduceResponse](d.testBroker, produceRequest(t, "a", acksLeader, 0))
+		waiting(t, answer)
+		(<-d.writes)(result)
+	}
+	if got := d.answer(answer).Topics[0].Partitions[0].AcquiredRecords; len(got) == 0 || got[0].FirstOffset != 1 {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestPartitionIsDroppedIfItsStartOffsetIsRejected(t *testing.T) {
+	d := newDeliveries(t)
+	d.ShareFetches.Store = newGroupStore{d, make(chan int64, 10)}
+	answer := d.fetch(t.Context(), 1, false)
+	written := <-d.writes
+	ask[*kmsg.ProduceResponse](d.testBroker, produceRequest(t, "a", acksLeader, 0))
+	written(sharestate.ErrFencedLeaderEpoch)
+	eventually.True(t, "no share partition", func() bool { return d.ShareFetches.Stats().Partitions == 0 })
+	d.ShareFetches.Close() // ends the wait
+	if p := d.answer(answer).Topics[0].Partitions[0]; p.ErrorCode != kerr.NotLeaderForPartition.Code {
+		t.Errorf("got %+v", p)
+	}
+}

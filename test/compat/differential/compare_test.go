@@ -20,6 +20,8 @@ type wireTest struct {
 	*pair.Pair
 	sides  [2]*side // Kafka first
 	report report
+	// recreated holds the topics that were created again, perhaps while a share group subscribed to them.
+	recreated []string
 }
 
 // quiet are settings under which neither side deletes, compacts or writes down anything of itself: each would do it at

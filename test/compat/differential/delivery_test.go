@@ -297,8 +297,9 @@ func (q *queue) readStored(s *side) (list []string) {
 // sameOnDisk compares the stored records of partition 0. Kafka answers some requests before it has written.
 func (q *queue) sameOnDisk() {
 	q.t.Helper()
-	q.awaitKafka(func() bool { return q.differs || len(q.stored(q.sides[0])) >= len(q.stored(q.sides[1])) })
-	kafka, tidemark := append(q.stored(q.sides[0]), "no more"), append(q.stored(q.sides[1]), "no more")
+	own := func() []string { return withoutChosenStarts(q.stored(q.sides[1])) }
+	q.awaitKafka(func() bool { return q.differs || len(q.stored(q.sides[0])) >= len(own()) })
+	kafka, tidemark := append(q.stored(q.sides[0]), "no more"), append(own(), "no more")
 	if q.KafkaBefore("4.4") && !pair.Twin() {
 		alignCompleteCounts(kafka)
 	}
@@ -308,6 +309,18 @@ func (q *queue) sameOnDisk() {
 			return
 		}
 	}
+}
+
+// withoutChosenStarts removes the updates with which Tidemark stores a start offset as soon as it has chosen one.
+func withoutChosenStarts(records []string) (rest []string) {
+	for i, r := range records {
+		chosen := i > 0 && strings.Contains(records[i-1], "StartOffset:-1 ") && strings.HasPrefix(r, "update true") &&
+			!strings.Contains(r, "StartOffset:-1 ") && strings.HasSuffix(r, "DeliveryCompleteCount:0 Batches:[]}")
+		if !chosen {
+			rest = append(rest, r)
+		}
+	}
+	return rest
 }
 
 var storedCount = regexp.MustCompile(`(StartOffset:\d+ DeliveryCompleteCount:)(\d+)`)

@@ -36,9 +36,7 @@ func (w *wireTest) alignReleases(t *testing.T, req kmsg.Request, trees [2]any) {
 			dropDefaultConfigs(trees)
 		}
 	case *kmsg.DescribeShareGroupOffsetsRequest:
-		if w.KafkaBefore("4.4") {
-			alignAddedPartitions(trees)
-		}
+		w.alignAddedPartitions(trees)
 	}
 }
 
@@ -67,8 +65,8 @@ func dropDefaultConfigs(trees [2]any) {
 }
 
 // alignAddedPartitions accepts that the later partitions of a topic start at 0 on only one side (KAFKA-20742). That can
-// be either side, because they swap their directories.
-func alignAddedPartitions(trees [2]any) {
+// be either side, because they swap their directories. The same applies to all partitions of a recreated topic.
+func (w *wireTest) alignAddedPartitions(trees [2]any) {
 	sortBy := func(list any, field string) {
 		all, _ := list.([]any)
 		key := func(element any) string { return fmt.Sprint(element.(map[string]any)[field]) }
@@ -82,11 +80,16 @@ func alignAddedPartitions(trees [2]any) {
 			}
 		}
 	}
-	a, b := elements(trees[0], "Groups", "Topics", "Partitions"), elements(trees[1], "Groups", "Topics", "Partitions")
-	for i := range min(len(a), len(b)) {
-		starts := fmt.Sprintf("%v %v", a[i]["StartOffset"], b[i]["StartOffset"])
-		if a[i]["Partition"] != jsonNumber(0) && (starts == "-1 0" || starts == "0 -1") {
-			a[i]["StartOffset"], a[i]["Lag"] = b[i]["StartOffset"], b[i]["Lag"]
+	topicsA, topicsB := elements(trees[0], "Groups", "Topics"), elements(trees[1], "Groups", "Topics")
+	for t := range min(len(topicsA), len(topicsB)) {
+		recreated := slices.Contains(w.recreated, fmt.Sprint(topicsA[t]["Topic"]))
+		a, b := elements(topicsA[t], "Partitions"), elements(topicsB[t], "Partitions")
+		for i := range min(len(a), len(b)) {
+			added := w.KafkaBefore("4.4") && a[i]["Partition"] != jsonNumber(0)
+			starts := fmt.Sprintf("%v %v", a[i]["StartOffset"], b[i]["StartOffset"])
+			if (added || recreated) && (starts == "-1 0" || starts == "0 -1") {
+				a[i]["StartOffset"], a[i]["Lag"] = b[i]["StartOffset"], b[i]["Lag"]
+			}
 		}
 	}
 }

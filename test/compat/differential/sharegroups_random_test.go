@@ -165,6 +165,7 @@ func (h *shareHistory) changeTopic(t *testing.T) {
 	case h.partitions[topic] == 0:
 		h.create(t, topic, 3)
 		h.partitions[topic] = 3
+		h.recreated = append(h.recreated, topic)
 	case h.rng.IntN(2) == 0:
 		h.partitions[topic]++
 		h.same(t, "more partitions", moreCase{topic: topic, count: h.partitions[topic]}.request(3))

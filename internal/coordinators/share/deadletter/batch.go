@@ -45,7 +45,7 @@ type batch struct {
 func (x *sendCall) compose(ctx context.Context, l limits, copies bool) (b batch, err error) {
 	builder := record.NewBuilder(record.DefaultBuilderOptions())
 	nowMs := x.o.Clock().UnixMilli()
-	originals := source{log: x.source, image: x.o.Image, maxBytes: l.maxBytes, localOnly: x.localOnly}
+	originals := source{log: x.source, image: x.o.Image, maxBytes: l.maxBytes}
 	for _, letter := range x.rest {
 		originals.last = max(originals.last, letter.Last)
 	}

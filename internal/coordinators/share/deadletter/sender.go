@@ -23,12 +23,12 @@ import (
 )
 
 const (
-	// defaultRetryTimeout is longer than the leader election after a broker failure.
-	defaultRetryTimeout = 30 * time.Second
+	// warnAfter is how long retries go on without a warning. It is longer than the election after a broker failure.
+	warnAfter = 30 * time.Second
 	// batchesPerLeader limits the batches that are being built or sent for one broker, and therefore their memory. An
 	// unresponsive broker does not delay the records for other brokers.
 	batchesPerLeader = 8
-	// warnEvery limits the warnings about the dropped DLQ records of one group.
+	// warnEvery limits the warnings about the dropped or delayed DLQ records of one group.
 	warnEvery = time.Minute
 )
 
@@ -57,21 +57,20 @@ type Options struct {
 type Sender struct {
 	// The totals since startup. Retries counts attempts, and the others count DLQ records.
 	Written, Dropped, Uncopied, Retries atomic.Int64
-	// RetryTimeout limits the retries of a batch, from its first failure on. It must not change once Send is called.
-	RetryTimeout time.Duration
 
 	o      Options
 	broker Broker
 
 	mu     locks.Mutex
 	slots  map[int32]chan struct{} // by leader; see batchesPerLeader
-	warned map[string]time.Time    // by group
+	warned map[warning]time.Time
 }
+
+type warning struct{ group, message string }
 
 // NewSender returns a Sender. It starts no goroutine.
 func NewSender(o Options) *Sender {
-	return &Sender{RetryTimeout: defaultRetryTimeout, o: o, slots: map[int32]chan struct{}{},
-		warned: map[string]time.Time{}}
+	return &Sender{o: o, slots: map[int32]chan struct{}{}, warned: map[warning]time.Time{}}
 }
 
 // SetBroker sets the broker. It must be called before Send.
@@ -84,8 +83,6 @@ type sendCall struct {
 	source *replica.Partition
 	rest   []share.DLQRange // the offsets that are neither written nor dropped yet
 	topic  string           // DLQ topic used in the last attempt
-	// localOnly is set once remote storage has failed for too long. A DLQ record without a copy is better than none.
-	localOnly bool
 }
 
 // Send writes the DLQ records for some offsets of a partition, in order. After each batch, it calls done synchronously
@@ -115,26 +112,22 @@ func (s *Sender) Send(ctx context.Context, group string, source *replica.Partiti
 	return nil
 }
 
-// persist writes the next batch, with retries. On error, the result has the number of records to drop:
-//   - If the batch fails with an error that is not retriable, only its records are dropped.
-//   - If the originals cannot be read from remote storage within RetryTimeout, the retries start over without them.
-//   - If the topic is unusable or the retries time out, all remaining records are dropped.
+// persist writes the next batch, and retries for as long as the error is retriable. On error, the result has the number
+// of records to drop: those of the batch, or all remaining ones if the topic is unusable.
 func (x *sendCall) persist(ctx context.Context) (batch, error) {
-	var deadline time.Time
+	began := x.o.Clock()
 	backoff := await.Backoff{Min: 20 * time.Millisecond, Max: 2 * time.Second}
 	for delay := backoff.Min; ; delay = backoff.Next(delay) {
 		b, err := x.attempt(ctx)
-		if deadline.IsZero() {
-			deadline = x.o.Clock().Add(x.RetryTimeout)
-		}
+		// The topic can be created once enough brokers are back.
+		retriable := kerr.IsRetriable(err) || errors.Is(err, kerr.InvalidReplicationFactor)
 		switch {
-		case err == nil, !kerr.IsRetriable(err) && b.records > 0:
+		case err == nil, !retriable && b.records > 0:
 			return b, err
-		case errors.Is(err, errSourceRemote) && !x.o.Clock().Before(deadline):
-			x.localOnly = true
-			deadline = time.Time{}
-		case !kerr.IsRetriable(err), !x.o.Clock().Before(deadline), !await.Sleep(ctx, delay):
+		case !retriable, !await.Sleep(ctx, delay):
 			return batch{records: count(x.rest)}, err
+		case x.o.Clock().Sub(began) >= warnAfter:
+			x.log("cannot write DLQ records; they stay pending", x.rest, err)
 		}
 		x.Retries.Add(1)
 	}
@@ -195,20 +188,25 @@ func (s *Sender) slotsFor(leader int32) chan struct{} {
 }
 
 func (x *sendCall) noteDropped(ranges []share.DLQRange, cause error) {
-	n := count(ranges)
-	now := x.o.Clock()
-	x.Dropped.Add(n)
+	x.Dropped.Add(count(ranges))
 	x.broker.NoteDropped(x.group, cause)
+	x.log("dropped DLQ records", ranges, cause)
+}
+
+// log warns once per group, message and warnEvery, and uses the debug level otherwise.
+func (x *sendCall) log(message string, ranges []share.DLQRange, cause error) {
+	now := x.o.Clock()
+	key := warning{x.group, message}
 	level := slog.LevelDebug
 	x.mu.Lock()
-	if now.Sub(x.warned[x.group]) >= warnEvery {
-		maps.DeleteFunc(x.warned, func(_ string, at time.Time) bool { return now.Sub(at) >= warnEvery })
+	if now.Sub(x.warned[key]) >= warnEvery {
+		maps.DeleteFunc(x.warned, func(_ warning, at time.Time) bool { return now.Sub(at) >= warnEvery })
 		level = slog.LevelWarn
-		x.warned[x.group] = now
+		x.warned[key] = now
 	}
 	x.mu.Unlock()
-	x.o.Logger.Log(context.Background(), level, "dropped DLQ records", "group", x.group, "topic", x.topic,
-		"source", x.source.Name().String(), "first_offset", ranges[0].First, "letters", n, "error", cause)
+	x.o.Logger.Log(context.Background(), level, message, "group", x.group, "topic", x.topic,
+		"source", x.source.Name().String(), "first_offset", ranges[0].First, "letters", count(ranges), "error", cause)
 }
 
 func count(ranges []share.DLQRange) (n int64) {

@@ -81,13 +81,13 @@ func TestFailures(t *testing.T) {
 		written, dropped int64
 		warning          string
 	}{
-		"none":       {"dlq.a", []error{nil}, []int32{2, 2, 1}, 5, 0, ""},
-		"passing":    {"dlq.a", []error{nil, kerr.NotEnoughReplicas, nil}, []int32{2, 2, 2, 1}, 5, 0, ""},
-		"lasting":    {"dlq.a", []error{nil, kerr.NetworkException}, []int32{2, 2, 2, 2, 2}, 2, 3, "offset=2 letters=3"},
+		"none":    {"dlq.a", []error{nil}, []int32{2, 2, 1}, 5, 0, ""},
+		"passing": {"dlq.a", []error{nil, kerr.NotEnoughReplicas, nil}, []int32{2, 2, 2, 1}, 5, 0, ""},
+		"lasting": {"dlq.a", append(slices.Repeat([]error{kerr.NetworkException}, 4), nil), []int32{2, 2, 2, 2, 2, 2, 1},
+			5, 0, "they stay pending"},
 		"final":      {"dlq.a", []error{kerr.MessageTooLarge, nil}, []int32{2, 2, 1}, 3, 2, "MESSAGE_TOO_LARGE"},
 		"repeated":   {"dlq.a", []error{kerr.TopicAuthorizationFailed}, []int32{2, 2, 1}, 0, 5, "AUTHORIZATION"},
 		"prefix":     {"dead", nil, nil, 0, 5, "does not begin with"},
-		"uncreated":  {"dlq.b", nil, nil, 0, 5, "create the topic: INVALID_REPLICATION_FACTOR"},
 		"white name": {" dlq.a ", []error{nil}, []int32{2, 2, 1}, 5, 0, ""},
 	} {
 		w := newTestBroker(t, c.topic, c.answers...)
@@ -114,6 +114,22 @@ func TestShutdownDropsNoRecord(t *testing.T) {
 	}
 	if ended, err := w.send(ctx); !errors.Is(err, context.Canceled) || len(ended) != 2 || w.Dropped.Load() != 0 {
 		t.Errorf("error %v, ended %v, dropped %d", err, ended, w.Dropped.Load())
+	}
+}
+
+func TestRecordsWaitForEnoughBrokersToCreateTheTopic(t *testing.T) {
+	w := newTestBroker(t, "dlq.b")
+	ctx, cancel := context.WithCancel(t.Context())
+	w.o.Clock = func() time.Time {
+		if w.Retries.Load() == 2 {
+			cancel()
+		}
+		w.now = w.now.Add(time.Hour)
+		return w.now
+	}
+	if ended, err := w.send(ctx); !errors.Is(err, context.Canceled) || len(ended) > 0 ||
+		!strings.Contains(w.log.String(), "create the topic: INVALID_REPLICATION_FACTOR") {
+		t.Errorf("error %v, ended %v, log:\n%s", err, ended, w.log.String())
 	}
 }
 

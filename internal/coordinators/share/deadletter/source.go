@@ -35,8 +35,6 @@ type source struct {
 	// maxBytes limits a record, and all records of a compressed batch together, as in Kafka.
 	maxBytes int
 	last     int64 // highest offset that will be requested
-	// localOnly treats remote records as gone.
-	localOnly bool
 
 	from, to int64 // records covers the offsets in [from, to)
 	records  map[int64]sourceRecord
@@ -53,7 +51,7 @@ func (s *source) at(ctx context.Context, offset int64) (sourceRecord, error) {
 		switch err := s.load(ctx, offset); {
 		case err != nil && s.moved():
 			return sourceRecord{}, errSourceMoved
-		case errors.Is(err, errSourceRemote) && !s.localOnly:
+		case errors.Is(err, errSourceRemote):
 			return sourceRecord{}, err
 		}
 	}
@@ -71,7 +69,7 @@ func (s *source) moved() bool {
 func (s *source) read(ctx context.Context, offset int64) ([]byte, error) {
 	slice, err := s.log.ReadToEnd(offset, 1)
 	switch {
-	case errors.Is(err, commitlog.ErrRemote) && !s.localOnly:
+	case errors.Is(err, commitlog.ErrRemote):
 		return s.readRemote(ctx, offset)
 	case errors.Is(err, commitlog.ErrTierUnknown), errors.Is(err, replica.ErrAwaitingRepair):
 		return nil, errSourceRemote

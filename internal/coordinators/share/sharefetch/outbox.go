@@ -100,10 +100,7 @@ func (o *outbox) archive(ranges []share.DLQRange) {
 // new group skip records.
 func (o *outbox) ownsState() bool {
 	p := o.p
-	p.mu.Lock()
-	inUse := p.dropped == nil
-	p.mu.Unlock()
-	if inUse {
+	if p.inUse() {
 		return true
 	}
 	hasPending := make(chan bool, 1)

@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/replica"
+	"tidemark/internal/coordinators/coordinator"
 	"tidemark/internal/coordinators/share"
 	"tidemark/internal/coordinators/share/sharestate"
 	"tidemark/internal/kafka"
@@ -40,11 +41,14 @@ type partition struct {
 	buffer     *remoteBuffer // nil unless remote records were read recently
 }
 
-// load initializes the partition from its stored state. A new group's start offset is not stored until its first write.
+// load initializes the partition from its stored state. A new group's start offset is stored before any record is
+// delivered. Otherwise the next load would choose a later one, and skip the records in between.
 func (p *partition) load(state sharestate.State, err error) {
 	_, err = storeError(err)
 	if err == nil && state.StartOffset < 0 {
-		state.StartOffset, err = p.firstOffset()
+		if state.StartOffset, err = p.firstOffset(); err == nil {
+			err = p.storeStart(state)
+		}
 	}
 	var machine *share.Partition
 	if err == nil {
@@ -63,6 +67,27 @@ func (p *partition) load(state sharestate.State, err error) {
 	}
 	p.mu.Unlock()
 	p.wake()
+}
+
+// storeStart stores a new start offset, and waits for the write. It outlasts an outage of the share coordinator while
+// members wait for the partition, because another load would skip the records that arrive meanwhile.
+func (p *partition) storeStart(state sharestate.State) error {
+	state.LeaderEpoch = p.leaderEpoch
+	state.DeliveryCompleteCount = 0
+	written := make(chan error, 1)
+	for {
+		p.m.Store.Write(p.key, state, func(err error) { written <- err })
+		_, err := storeError(<-written)
+		if !errors.Is(err, coordinator.ErrNotAvailable) || !p.inUse() || p.m.ending.Load() {
+			return err
+		}
+	}
+}
+
+func (p *partition) inUse() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.dropped == nil
 }
 
 // firstOffset applies share.auto.offset.reset.
