@@ -2,7 +2,6 @@ package inspect_test
 
 import (
 	"bytes"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -260,21 +259,38 @@ func TestCommittedRangeReadsAboutTheRange(t *testing.T) {
 	}
 }
 
-func TestCorruptMarkerHidesItsTransaction(t *testing.T) {
-	l := newTxnLog(t)
+// Only an entry of the transaction index proves how a corrupt marker has ended its transaction.
+func TestCorruptMarkerIsNeverGuessed(t *testing.T) {
 	for _, commit := range []bool{false, true} {
+		l := newTxnLog(t)
 		l.write(1, true, 2)
+		name := layout.FileName(0, layout.Log)
+		start := len(offlinetest.Read(t, l.fs, txnDir, name))
 		l.end(1, commit)
-	}
-	l.stop(true)
-	name := layout.FileName(0, layout.Log)
-	data := offlinetest.Read(t, l.fs, txnDir, name)
-	data[bytes.Index(data, append([]byte{8}, record.ControlKey(record.ControlAbort)...))+4] = byte(record.ControlCommit)
-	offlinetest.Replace(t, l.fs, txnDir+"/"+name, data)
-	var warnings strings.Builder
-	got := catOffsets(t, l.fs, inspect.CatOptions{Committed: true, Warn: func(s string) { fmt.Fprintln(&warnings, s) }})
-	if !slices.Equal(got, []int64{3, 4}) || !strings.Contains(warnings.String(), "marker at offset 2 is corrupt") {
-		t.Errorf("offsets %v, warnings:\n%s", got, &warnings)
+		end := len(offlinetest.Read(t, l.fs, txnDir, name))
+		l.write(1, true, 2)
+		l.end(1, !commit)
+		l.stop(true)
+		must.Succeed(t, l.fs.Remove(txnDir+"/"+layout.FileName(0, layout.TxnIndex)))
+		intact := offlinetest.Read(t, l.fs, txnDir, name)
+		want := catOffsets(t, l.fs, inspect.CatOptions{Committed: true})
+		failures := 0
+		for at := start; at < end; at++ {
+			data := bytes.Clone(intact)
+			data[at] ^= 0x20
+			offlinetest.Replace(t, l.fs, txnDir+"/"+name, data)
+			var got []int64
+			err := inspect.Cat(l.fs, offlinetest.Target(t, l.fs, txnDir), commitlog.DefaultConfig(),
+				inspect.CatOptions{Committed: true}, func(r inspect.Record) error { got = append(got, r.Offset); return nil })
+			if err != nil && got == nil && strings.Contains(err.Error(), "transaction at offset 0 is unknown") {
+				failures++
+			} else if err != nil || !slices.Equal(got, want) {
+				t.Errorf("commit %t, byte %d of the marker: offsets %v, error %v", commit, at-start, got, err)
+			}
+		}
+		if failures < record.HeaderSize {
+			t.Errorf("commit %t: only %d corrupt bytes made the search fail", commit, failures)
+		}
 	}
 }
 

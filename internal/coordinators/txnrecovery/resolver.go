@@ -5,7 +5,6 @@ import (
 	"errors"
 	"maps"
 	"math"
-	"slices"
 	"time"
 
 	"tidemark/internal/base/await"
@@ -15,7 +14,6 @@ import (
 	"tidemark/internal/coordinators/txn"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
-	"tidemark/internal/storage/commitlog"
 )
 
 const (
@@ -272,12 +270,15 @@ func (c *check) hasHoles() bool {
 }
 
 // markerMayBeCorrupt reports whether the transaction may have ended in a corrupt range. Until that is repaired, neither
-// an abort nor the marker of a later transaction may decide its outcome.
+// an abort nor the marker of a later transaction may decide its outcome. It may read the log from the transaction's
+// start, because a broker does not know all corruption after a restart.
 func (c *check) markerMayBeCorrupt() bool {
 	log, err := c.replica.Log()
-	return err == nil && slices.ContainsFunc(log.CorruptRanges(), func(r commitlog.CorruptRange) bool {
-		return max(r.From, c.open.FirstOffset) < r.To
-	})
+	if err != nil {
+		return true
+	}
+	lost, err := log.MarkerMayBeLost(c.open.FirstOffset)
+	return lost || err != nil
 }
 
 // end writes a marker. If that fails, the transaction stays open and is checked again.

@@ -3,7 +3,6 @@ package inspect
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"sync"
 
 	"tidemark/internal/offline/rawlog"
@@ -21,11 +20,10 @@ type abortFinder struct {
 	fs     vfs.FS
 	target target.Target
 
-	mu       sync.Mutex
-	listing  *rawlog.Listing
-	readers  []positionedReader // by descending offset
-	warnings []string
-	err      error
+	mu      sync.Mutex
+	listing *rawlog.Listing
+	readers []positionedReader // by descending offset
+	err     error
 }
 
 type positionedReader struct {
@@ -57,25 +55,15 @@ func (f *abortFinder) readerFor(offset int64) (_ *outcomeReader, err error) {
 			return nil, err
 		}
 	}
-	reader := newOutcomeReader(f.fs, f.target.Dir, f.listing, f.addWarning)
+	reader := newOutcomeReader(f.fs, f.target.Dir, f.listing)
 	f.readers = append(f.readers, positionedReader{reader, offset})
 	return reader, nil
 }
 
-// addWarning drops duplicates, because several readers can meet the same corruption.
-func (f *abortFinder) addWarning(text string) {
-	if !slices.Contains(f.warnings, text) {
-		f.warnings = append(f.warnings, text)
-	}
-}
-
-// finish closes the readers and passes on their warnings. The scan must have ended.
+// finish closes the readers and warns if an outcome was unknown. The scan must have ended.
 func (f *abortFinder) finish(warn func(text string)) {
 	for _, r := range f.readers {
 		r.close()
-	}
-	for _, text := range f.warnings {
-		warn(text)
 	}
 	if f.err != nil {
 		warn(fmt.Sprintf("%s: some aborted records may not be marked: %v", f.target.Name(), f.err))

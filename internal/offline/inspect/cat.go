@@ -154,7 +154,7 @@ func (c *catSink) search(fsys vfs.FS, cfg commitlog.Config, f *filter) error {
 	}
 	defer log.Close()
 	if o.Committed && t.Source == nil {
-		if c.committed, err = openCommitted(fsys, t, o.warn); err != nil {
+		if c.committed, err = openCommitted(fsys, t); err != nil {
 			return err
 		}
 		defer c.committed.close()

@@ -26,12 +26,12 @@ type committedView struct {
 	tail     *txnScanner // starts at the newest snapshot, or else at the start of the log
 }
 
-func openCommitted(fsys vfs.FS, t target.Target, warn func(text string)) (*committedView, error) {
+func openCommitted(fsys vfs.FS, t target.Target) (*committedView, error) {
 	listing, err := rawlog.ListDir(fsys, t.Dir)
 	if err != nil {
 		return nil, err
 	}
-	c := &committedView{outcomes: newOutcomeReader(fsys, t.Dir, listing, warn)}
+	c := &committedView{outcomes: newOutcomeReader(fsys, t.Dir, listing)}
 	for _, offset := range slices.Backward(listing.Snapshots) {
 		c.tail, err = c.outcomes.scannerAt(offset)
 		if c.tail != nil || err != nil {

@@ -4,9 +4,12 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"slices"
 
 	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/format/producerstate"
+	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )
 
@@ -33,36 +36,32 @@ type txnScanner struct {
 	start     int64
 	inherited openTxns // transactions that were open at the start offset
 	batches   *rawlog.Cursor
-	warn      func(text string)
+	marks     []layout.Undecided
 
 	queried int64 // the offset of the latest query
 	next    int64 // the offset after the batches that were read; math.MaxInt64 at the log end
 	skipped bool  // corruption was skipped since the last batch
 	open    openTxns
-	oldest  int64                  // first offset of the oldest open transaction
-	aborted map[int64][]abortedRun // by producer, ascending; only those that may still be queried
+	oldest  int64                 // first offset of the oldest open transaction
+	hidden  map[int64][]hiddenRun // by producer, ascending; only those that may still be queried
 }
 
-type abortedRun struct{ first, marker int64 }
+// hiddenRun is a range of offsets in which the batches of a producer must not be shown.
+type hiddenRun struct {
+	first, marker int64
+	undecided     bool // the batch at marker is corrupt or missing, so the transaction may have been committed
+}
 
 func (r *outcomeReader) newScanner(start int64, inherited openTxns) *txnScanner {
-	t := &txnScanner{start: start, inherited: inherited, warn: r.warn,
-		next: start, open: openTxns{}, oldest: inherited.oldest(), aborted: map[int64][]abortedRun{}}
+	t := &txnScanner{start: start, inherited: inherited, marks: r.marks,
+		next: start, open: openTxns{}, oldest: inherited.oldest(), hidden: map[int64][]hiddenRun{}}
 	maps.Copy(t.open, inherited)
-	note := func(corruption rawlog.Corruption) error {
+	note := func(rawlog.Corruption) error {
 		t.skipped = true
-		t.warnOfCorruption(corruption.Err)
 		return nil
 	}
 	t.batches = rawlog.NewCursor(r.fs, r.segments, rawlog.Options{From: start, SkipDeleted: true, OnCorruption: note})
 	return t
-}
-
-func (s *txnScanner) warnOfCorruption(corruption any) {
-	if s.oldest <= s.queried {
-		s.warn(fmt.Sprintf("%v; if it contained a transaction marker, the outcome is taken from the transaction index, "+
-			"or else from the producer's next marker", corruption))
-	}
 }
 
 func (s *txnScanner) close() {
@@ -83,7 +82,7 @@ func (s *txnScanner) skipTo(offset int64) {
 	s.next = offset
 	s.open = openTxns{}
 	s.oldest = math.MaxInt64
-	clear(s.aborted)
+	clear(s.hidden)
 }
 
 // stableAt reports whether every transaction that began at or before an offset has ended.
@@ -92,25 +91,30 @@ func (s *txnScanner) stableAt(offset int64) (bool, error) {
 	return s.oldest > offset, err
 }
 
-// outcome reads up to the marker that ends the transaction of a batch.
+// outcome reads up to the marker that ends the transaction of a batch. It fails if that marker may be lost.
 func (s *txnScanner) outcome(h record.Header) (visibility, error) {
 	err := s.readWhile(h.BaseOffset, func() bool { return s.next <= h.BaseOffset || s.open.holds(h) })
 	if err != nil || s.open.holds(h) {
 		return batchUnstable, err
 	}
-	runs := s.aborted[h.ProducerID]
+	runs := s.hidden[h.ProducerID]
 	for len(runs) > 0 && runs[0].marker < h.BaseOffset {
 		runs = runs[1:]
 	}
 	if len(runs) == 0 {
-		delete(s.aborted, h.ProducerID)
+		delete(s.hidden, h.ProducerID)
 		return batchShown, nil
 	}
-	s.aborted[h.ProducerID] = runs
-	if runs[0].first <= h.BaseOffset {
-		return batchHidden, nil
+	s.hidden[h.ProducerID] = runs
+	switch run := runs[0]; {
+	case run.first > h.BaseOffset:
+		return batchShown, nil
+	case run.undecided:
+		return batchUnstable, fmt.Errorf("the outcome of the transaction at offset %d is unknown, because its marker may "+
+			"be the corrupt or missing batch at offset %d; run tidemark log verify, or read the uncommitted records too",
+			h.BaseOffset, run.marker)
 	}
-	return batchShown, nil
+	return batchHidden, nil
 }
 
 func (s *txnScanner) readWhile(queried int64, undecided func() bool) error {
@@ -124,26 +128,23 @@ func (s *txnScanner) readWhile(queried int64, undecided func() bool) error {
 	return s.batches.Err()
 }
 
-// markerBytes is the size of a batch with a marker. The size identifies a marker even if its flags are corrupt.
-const markerBytes = 78
-
 // add applies the next batch: a marker ends the transaction of its producer, and a transactional batch may open one. It
-// loads only batches that may be markers. If corruption was skipped before the batch, it first applies the aborts that
-// the transaction index has for the skipped offsets.
+// loads only batches that may be markers, which their size shows even if their flags are corrupt.
 func (s *txnScanner) add(h record.Header, load func() ([]byte, error)) error {
-	if s.skipped {
+	endsInGap := func(u layout.Undecided) bool { return s.next < u.To && u.To <= h.BaseOffset }
+	if s.skipped || slices.ContainsFunc(s.marks, endsInGap) {
 		s.endLost(s.next, h.BaseOffset)
 	}
 	s.next = h.NextOffset()
 	s.skipped = false
-	if len(s.open) > 0 && (h.IsControl() || h.SizeBytes == markerBytes) {
+	if len(s.open) > 0 && (h.IsControl() || h.SizeBytes == segment.MarkerBytes) {
 		entry, err := load()
 		if err != nil && !rawlog.IsCorruption(err) {
 			return err
 		}
 		b, err := producerstate.BatchOf(h, entry)
 		if err != nil || !record.ValidCRC(entry) {
-			s.addCorrupt(h)
+			s.endLost(h.BaseOffset, h.BaseOffset+1)
 			return nil
 		}
 		if b.Marker != nil { // compaction may have emptied the batch
@@ -157,31 +158,23 @@ func (s *txnScanner) add(h record.Header, load func() ([]byte, error)) error {
 	return nil
 }
 
-// addCorrupt handles a corrupt batch that may have been a marker. If the transaction index has no entry for it, but its
-// header matches an open transaction, it counts as an abort, so that nothing uncommitted is shown.
-func (s *txnScanner) addCorrupt(h record.Header) {
-	producer, known := s.endLost(h.BaseOffset, h.BaseOffset+1)
-	if _, open := s.open[h.ProducerID]; !known && open && h.IsControl() {
-		producer, known = h.ProducerID, true
-		s.end(producer, h.BaseOffset, true)
-	}
-	if !known {
-		s.warnOfCorruption(fmt.Sprintf("the batch at offset %d is corrupt", h.BaseOffset))
-	} else if s.queried < h.BaseOffset {
-		s.warn(fmt.Sprintf("the marker at offset %d is corrupt, so the preceding transaction of producer %d counts as "+
-			"aborted", h.BaseOffset, producer))
-	}
-}
-
-// endLost applies the aborts that the transaction index has for the corrupt offsets [from, to), so that a later commit
-// by the same producer does not expose aborted records. It returns the producer of the last abort.
-func (s *txnScanner) endLost(from, to int64) (producer int64, found bool) {
+// endLost handles the corrupt or missing offsets [from, to). An entry of the transaction index proves an abort there.
+// If any offset is left, it may have held the marker of each other open transaction, so their batches are undecided.
+func (s *txnScanner) endLost(from, to int64) {
+	unexplained := to - from
 	for _, a := range s.batches.IndexedAborts(from, to) {
 		if s.end(a.ProducerID, a.LastOffset, true) {
-			producer, found = a.ProducerID, true
+			unexplained--
 		}
 	}
-	return producer, found
+	if unexplained <= 0 {
+		return
+	}
+	for producer, first := range s.open {
+		s.hidden[producer] = append(s.hidden[producer], hiddenRun{first: first, marker: from, undecided: true})
+	}
+	clear(s.open)
+	s.oldest = math.MaxInt64
 }
 
 // end applies the marker at an offset, and reports whether the producer had an open transaction.
@@ -191,7 +184,7 @@ func (s *txnScanner) end(producer, marker int64, abort bool) bool {
 		return false
 	}
 	if abort && s.queried < marker {
-		s.aborted[producer] = append(s.aborted[producer], abortedRun{first, marker})
+		s.hidden[producer] = append(s.hidden[producer], hiddenRun{first: first, marker: marker})
 	}
 	delete(s.open, producer)
 	if first == s.oldest {

@@ -3,8 +3,10 @@ package inspect
 import (
 	"errors"
 	"io/fs"
+	"slices"
 
 	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/format/producerstate"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -19,7 +21,7 @@ type outcomeReader struct {
 	dir       string
 	segments  []rawlog.Segment
 	snapshots []int64 // offsets of the producer snapshots after the last queried batch
-	warn      func(text string)
+	marks     []layout.Undecided
 
 	near  *txnScanner           // starts at a queried batch, unaware of earlier transactions
 	ahead map[int64]*txnScanner // scanners that start at a snapshot, by its offset; nil if it is unusable
@@ -27,9 +29,9 @@ type outcomeReader struct {
 
 // newOutcomeReader uses all segments of the partition, even if a command selects only some, because a marker can be in
 // any of them.
-func newOutcomeReader(fsys vfs.FS, dir string, listing *rawlog.Listing, warn func(text string)) *outcomeReader {
-	r := &outcomeReader{fs: fsys, dir: dir, segments: listing.Segments(dir), snapshots: listing.Snapshots, warn: warn,
-		ahead: map[int64]*txnScanner{}}
+func newOutcomeReader(fsys vfs.FS, dir string, listing *rawlog.Listing) *outcomeReader {
+	r := &outcomeReader{fs: fsys, dir: dir, segments: listing.Segments(dir), snapshots: listing.Snapshots,
+		marks: layout.ParseUndecided(listing.Others...), ahead: map[int64]*txnScanner{}}
 	r.near = r.newScanner(0, nil)
 	return r
 }
@@ -85,6 +87,9 @@ func (r *outcomeReader) scannerAt(offset int64) (*txnScanner, error) {
 		return scanner, nil
 	}
 	r.ahead[offset] = nil
+	if slices.ContainsFunc(r.marks, func(u layout.Undecided) bool { return u.To <= offset }) {
+		return nil, nil // the broker has derived the snapshot from a log that may lack a marker
+	}
 	entries, err := rawlog.ReadSnapshot(r.fs, r.dir, offset)
 	if errors.Is(err, fs.ErrNotExist) || errors.As(err, new(*producerstate.CorruptSnapshotError)) {
 		return nil, nil

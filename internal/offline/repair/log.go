@@ -16,6 +16,7 @@ import (
 	"tidemark/internal/storage/format/batchlog"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -214,6 +215,9 @@ func flippedOffset(offset, least, most int64) (corrected int64, ok bool) {
 
 // planHoleMarker makes a replica fetch the removed records from the others, instead of skipping them. A torn
 // tail after a crash needs no marker, because the controller does not expect that log to be complete.
+//
+// A partition's only replica gets a marker if the range may have ended a transaction. The broker then leaves the
+// outcome to the operator, instead of taking that of the producer's next transaction.
 func (l *logRepair) planHoleMarker(last bool) {
 	t := l.p.target
 	shutdown, _ := checkpoint.ReadCleanShutdown(l.p.fs, t.LogDir) // verification reports an unreadable marker
@@ -221,24 +225,47 @@ func (l *logRepair) planHoleMarker(last bool) {
 		return slices.Contains(l.removed, [2]int64{b.From, b.To}) && b.Least <= b.Most &&
 			(!last || b.To < l.size || shutdown.Found && !b.Zeros)
 	}
-	if t.IsMetadata() || l.p.settings.Replicas(t) == 1 {
-		return
-	}
-	var offsets []int64
+	marked := int64(-1)
 	for _, b := range l.r.Ranges {
-		if losesRecords(b) {
-			offsets = append(offsets, max(b.Least, l.r.Base))
+		offset := max(b.Least, l.r.Base)
+		if t.IsMetadata() || !losesRecords(b) || offset == marked {
+			continue
 		}
-	}
-	for _, offset := range slices.Compact(offsets) {
-		l.planMarkerFile(l.p.path(layout.HoleMarkerName(offset)))
+		switch replicas := l.p.settings.Replicas(t); {
+		case replicas <= 1 && l.mayEndTransaction(b, offset):
+			l.planMarkerFile(offset, "", "create it, because the removed bytes may have ended a transaction; choose its "+
+				"outcome with tidemark cluster accept-loss")
+		case replicas != 1:
+			l.planMarkerFile(offset, layout.DiscardedHole,
+				"create it, so that the broker fetches the removed records from another replica")
+		default:
+			continue
+		}
+		marked = offset
 	}
 }
 
-func (l *logRepair) planMarkerFile(name string) {
+// mayEndTransaction reports whether a transaction is open at a corrupt range that begins at an offset, unless the range
+// is a single batch that is too large for a marker.
+func (l *logRepair) mayEndTransaction(b verify.BadRange, offset int64) bool {
+	size := b.To - b.From
+	if h, err := batchlog.HeaderAt(l.file, b.From, l.size); err == nil && int64(h.SizeBytes) == size &&
+		size != segment.MarkerBytes && !h.IsControl() {
+		return false
+	}
+	start, _ := l.p.goodSnapshot([]int64{l.r.Base + 1})
+	t := l.p.target
+	state, err := rawlog.ReplayTo(l.p.fs, t.Dir, t.TopicPartition(), start, offset, rawlog.AlreadyReported)
+	return err != nil || slices.ContainsFunc(state.Producers(), func(e producerstate.Entry) bool {
+		return e.CurrentTxnFirstOffset >= 0
+	})
+}
+
+func (l *logRepair) planMarkerFile(offset int64, content, what string) {
+	name := l.p.path(layout.HoleMarkerName(offset))
 	l.p.steps = append(l.p.steps, step{
-		action: Action{File: name, What: "create it, so that the broker fetches the removed records from another replica"},
-		do:     func(fsys vfs.FS) error { return vfs.WriteFileAtomic(fsys, name, []byte(layout.DiscardedHole)) },
+		action: Action{File: name, What: what},
+		do:     func(fsys vfs.FS) error { return vfs.WriteFileAtomic(fsys, name, []byte(content)) },
 	})
 }
 

@@ -103,6 +103,12 @@ func (c *logCopy) includes(name string) bool {
 	if end, _, suffix, ok := layout.ParseMetadataSnapshot(name); ok {
 		return suffix == "" && end <= c.end.offset
 	}
+	if marks := layout.ParseUndecided(name); marks != nil { // the copied indexes and snapshots need them
+		return marks[0].To <= c.end.offset
+	}
+	if offset, isMarker := layout.ParseHoleMarker(name); isMarker {
+		return offset < c.end.offset
+	}
 	switch base, suffix, _ := layout.ParseFile(name); suffix {
 	case layout.Log, layout.Snapshot:
 		return base <= c.end.base

@@ -93,6 +93,14 @@ func (p *planRunner) endTransactions(log *commitlog.Log, tp kafka.TopicPartition
 			continue
 		}
 		if d == nil || d.epoch != e.ProducerEpoch {
+			switch lost, err := log.MarkerMayBeLost(e.CurrentTxnFirstOffset); {
+			case err != nil:
+				return err
+			case lost:
+				p.warn("transaction", "%v: the transaction of producer %d from offset %d stays open, because its marker may "+
+					"be corrupt; run tidemark log verify", tp, e.ProducerID, e.CurrentTxnFirstOffset)
+				continue
+			}
 			d = &txnDecision{state: txn.Dead, markerEpoch: e.ProducerEpoch}
 		}
 		end := record.EndTxn{Commit: d.state == txn.PrepareCommit || d.state == txn.CompleteCommit,

@@ -65,7 +65,12 @@ func checkPartitionDir(fsys vfs.FS, t target.Target, f *rawlog.Listing, dir *dir
 // otherFile checks a file that is neither part of a segment nor a producer snapshot.
 func (c *dirCheck) otherFile(name string) {
 	_, kind, numbered := layout.ParseFile(name)
-	switch {
+	switch marks := layout.ParseUndecided(name); {
+	case marks != nil:
+		c.add(Note, TxnUndecided, name, marks[0].From, fmt.Sprintf("undecided transaction: a broker found corrupt or "+
+			"missing batches before offset %d, which may have included its marker", marks[0].To),
+			"read_committed consumers, compaction and uploads stop here",
+			"none: the broker removes this file once the log is repaired, or the loss is accepted")
 	case rawlog.IsUnnumberedFile(name), strings.HasPrefix(name, "cut-"),
 		c.target.Topic == kafka.MetadataTopic && isMetadataSnapshot(name):
 	case strings.HasSuffix(name, segment.DeletedSuffix):

@@ -50,6 +50,7 @@ const (
 	TxnTorn         Kind = "txnindex-torn"
 	TxnMissing      Kind = "txnindex-missing" // an aborted transaction has no entry
 	TxnEntryWrong   Kind = "txnindex-entry"
+	TxnUndecided    Kind = "transaction-undecided" // a broker has found that a marker may be lost
 	SnapshotMissing Kind = "snapshot-missing"
 	SnapshotCorrupt Kind = "snapshot-corrupt"
 	SnapshotStale   Kind = "snapshot-stale" // the snapshot contradicts the log

@@ -37,6 +37,9 @@ func (r *Reader) confirmAborted(v *logView, i int, from, to int64, txns []index.
 		}
 		err = r.confirmIn(v, s, max(from, s.BaseOffset()), end, &c)
 		s.Release()
+		if s.Corrupt() { // the scan may have skipped a marker
+			return false
+		}
 		if err != nil {
 			return errors.Is(err, errStop)
 		}
@@ -104,6 +107,9 @@ type abortCheck struct {
 // batch takes the next batch of the log. It returns errStop once all transactions of the range have ended, and
 // errUnconfirmed if a marker contradicts the list.
 func (c *abortCheck) batch(h record.Header, load func() ([]byte, error)) error {
+	if len(c.open) > 0 && segment.IsCorruptMarker(h, load) { // its producer id may be wrong too
+		return errUnconfirmed
+	}
 	first, open := c.open[h.ProducerID]
 	if h.BaseOffset >= c.to {
 		c.bytesAhead += int64(h.SizeBytes)
@@ -119,9 +125,6 @@ func (c *abortCheck) batch(h record.Header, load func() ([]byte, error)) error {
 			c.open[h.ProducerID] = h.LastOffset
 		}
 		return nil
-	}
-	if segment.IsCorruptMarker(h, load) {
-		return errUnconfirmed
 	}
 	aborts, err := segment.IsAbort(h, load)
 	if err != nil {

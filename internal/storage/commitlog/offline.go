@@ -39,6 +39,7 @@ func (r *Reader) loadOffline() error {
 	if err != nil {
 		return err
 	}
+	r.loadUndecided(found)
 	segments := r.openSegments(found)
 	end, endPos, err := endOfLastSegment(segments[len(segments)-1])
 	if err != nil {

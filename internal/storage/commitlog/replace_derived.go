@@ -196,21 +196,27 @@ func (l *Log) adoptProducers(replay logview.Replay, atEnd *producerstate.Manager
 }
 
 // rederive corrects the state after segment i; see [selfheal.Restorer.Rederive]. It goes backward, because after a
-// crash the next attempt stops at the first correct snapshot.
-func (l *loader) rederive(i int) error {
+// crash the next attempt stops at the first correct snapshot. The caller holds flushMu and renameMu, or is loading the
+// log.
+func (l *Log) rederive(i int) error {
 	v, err := l.Snapshot(logview.All)
 	if err != nil {
 		return err
 	}
 	defer v.Release()
 	replay, err := l.Restorer().Rederive(v, i)
-	if err != nil {
-		return err
+	if err == nil {
+		_, _, err = replay.Advance() // appends need not wait for this long read
 	}
-	states, atEnd, err := replay.Advance()
 	if err == nil {
 		err = l.dropOptionalSnapshots(v.Segments[i].BaseOffset())
 	}
+	if err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	states, atEnd, err := replay.Advance()
 	for j := len(states) - 1; j >= 0 && err == nil; j-- {
 		if err = l.installAborted(states[j]); err == nil {
 			err = l.installSnapshot(states[j])

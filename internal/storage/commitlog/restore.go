@@ -101,8 +101,12 @@ func (l *Log) rangeToFill() (from, to int64) {
 // ConfirmGaps records that the leader has no more records below an offset than this log.
 func (l *Log) ConfirmGaps(below int64) error {
 	l.lockAll()
-	defer l.unlockAll()
-	return l.forgetHoles(below)
+	err := l.forgetHoles(below)
+	l.unlockAll()
+	if err != nil {
+		return err
+	}
+	return l.settleUndecided()
 }
 
 // TruncateDiverged handles a backfill that the leader can supply only below an offset. If that is past the first hole,

@@ -25,6 +25,10 @@ func (l *Log) DeleteOldSegments(now time.Time) (int, error) {
 			return total, err
 		}
 	}
+	// The last corrupt segment may be gone now, or the disk may have read a sector again.
+	if err := l.settleUndecided(); err != nil {
+		return total, err
+	}
 	if l.config().RemoteCopyEnabled() {
 		return total, l.rollExpired(now)
 	}
@@ -46,7 +50,8 @@ type expiry struct {
 func (l *Log) newExpiry(why Reason, now time.Time, syncedTo int64) expiry {
 	e := expiry{why: why, now: now, cfg: l.config().Local(), below: math.MaxInt64}
 	if e.keepsStart() {
-		e.below = min(l.uploadedBelow(), syncedTo)
+		// Only a replay of the local segments can correct the state that was derived without a marker.
+		e.below = l.DecidedUntil(min(l.uploadedBelow(), syncedTo))
 	} else if e.cfg.RemoteStorageEnable {
 		e.below = syncedTo
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/segment"
 )
@@ -128,6 +129,9 @@ func (l *Log) restartTiered(p remotePart, drop dropFunc) error {
 		return err
 	}
 	l.recoveryPoint.Store(p.end)
+	if err := l.dropUndecided(func(layout.Undecided) bool { return true }); err != nil {
+		return err
+	}
 	return l.removeUnusedMarkers()
 }
 

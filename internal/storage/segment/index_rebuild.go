@@ -125,7 +125,8 @@ func (s *Segment) rebuildWith(b *indexBuilder) (txnProblem string, err error) {
 
 // scanForRebuild verifies the log up to end, and calls fn for each good batch. It uses no index.
 //
-// A bad tail may be the result of a crash, and is left to recovery. But an unreadable one is recorded, so that
+// A bad tail of the last segment may be the result of a crash, and is left to recovery. In an earlier segment it is
+// recorded if offsets are missing, because one of them may be a marker. An unreadable tail is recorded too, so that
 // [Segment.RetryUnreadable] completes the indexes if the failure was temporary.
 func (s *Segment) scanForRebuild(end logEnd, fn func(*scanner) error) error {
 	cold := s.coldPagesOfCheck()
@@ -147,7 +148,8 @@ func (s *Segment) scanForRebuild(end logEnd, fn func(*scanner) error) error {
 	bad := Corruption{Pos: sc.End(), End: end.pos, Err: batchlog.AsCorruption(sc.Err())}
 	bad.From, _ = sc.NextOffset()
 	bad.To = min(end.next, cmp.Or(s.limit.Load(), batchlog.NoLimit))
-	if bad.Err != nil && bad.To != batchlog.NoLimit && s.Unreadable(bad.Pos, bad.End) {
+	lacksOffsets := end.next == batchlog.NoLimit && bad.From < bad.To
+	if bad.Err != nil && bad.To != batchlog.NoLimit && (lacksOffsets || s.Unreadable(bad.Pos, bad.End)) {
 		s.recordCorruption(bad)
 	}
 	return sc.ioErr()

@@ -5,10 +5,13 @@ import (
 	"tidemark/record"
 )
 
-// IsCorruptMarker reports whether a control batch has a wrong checksum. It would pass for a commit, and so confirm an
-// index that was derived without it.
+// MarkerBytes is the size of a batch with a transaction marker.
+const MarkerBytes = 78
+
+// IsCorruptMarker reports whether a batch that may be a marker has a wrong checksum. It would pass for a commit or for
+// data, and so confirm an index that was derived without it.
 func IsCorruptMarker(h record.Header, load func() ([]byte, error)) bool {
-	if !h.IsControl() {
+	if !h.IsControl() && (h.SizeBytes != MarkerBytes || h.BaseSequence >= 0 || !h.HasProducerID()) {
 		return false
 	}
 	batch, err := load()

@@ -93,11 +93,14 @@ func (t *txnCheck) batch(sc *scanner) error {
 		t.next++
 	}
 	listed := t.next < len(t.txns) && t.txns[t.next].LastOffset <= h.LastOffset
-	if t.problem != "" || !listed && (!h.IsControl() || !h.HasProducerID()) {
+	if t.problem != "" {
 		return nil
 	}
 	if IsCorruptMarker(h, sc.Batch) {
 		sc.Reject(batchlog.WrongChecksum)
+		return nil
+	}
+	if !listed && (!h.IsControl() || !h.HasProducerID()) {
 		return nil
 	}
 	aborts, err := IsAbort(h, sc.Batch)

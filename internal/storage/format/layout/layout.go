@@ -210,3 +210,23 @@ func HoleMarkerName(offset int64) string { return holeMarkerPrefix + strconv.For
 
 // ParseHoleMarker returns the offset in the name of a hole marker.
 func ParseHoleMarker(name string) (offset int64, ok bool) { return parseMarker(name, holeMarkerPrefix) }
+
+// Undecided is a range of offsets [From, To) in which the outcome of a transaction may be unknown. It begins at the
+// first offset of an open transaction, and ends after corrupt or missing batches that may have included its marker.
+type Undecided struct{ From, To int64 }
+
+const undecidedFormat = "tidemark.undecided.%d-%d"
+
+// Name returns the name of the empty file that records the range.
+func (u Undecided) Name() string { return fmt.Sprintf(undecidedFormat, u.From, u.To) }
+
+// ParseUndecided returns the ranges that some of the names record.
+func ParseUndecided(names ...string) (ranges []Undecided) {
+	for _, name := range names {
+		var u Undecided
+		if _, err := fmt.Sscanf(name, undecidedFormat, &u.From, &u.To); err == nil && name == u.Name() {
+			ranges = append(ranges, u)
+		}
+	}
+	return ranges
+}

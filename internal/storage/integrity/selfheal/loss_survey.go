@@ -99,13 +99,14 @@ func (s *lossSurvey) reread() error {
 	return nil
 }
 
-// checkNotUploaded refuses to give up records that are in object storage.
+// checkNotUploaded refuses to give up records that are in object storage, unless an undecided transaction keeps local
+// retention from deleting their segment.
 func (s *lossSurvey) checkNotUploaded() error {
 	highest, err := s.HighestUploaded()
 	if err != nil {
 		return refuseLoss("cannot tell whether object storage has a copy; try again later: %v", err)
 	}
-	if first := s.report.Lost[0].First; first <= highest {
+	if first := s.report.Lost[0].First; first <= highest && s.Log.DecidedUntil(first+1) > first {
 		return refuseLoss("object storage has a copy of offset %d; lower the topic's local.retention.ms until the broker "+
 			"has deleted the local segment", first)
 	}
@@ -188,11 +189,8 @@ func isOneDataBatch(s *segment.Segment, c segment.Corruption) bool {
 	}
 	h, err := record.ParseHeader(header)
 	return err == nil && int64(h.SizeBytes) == c.End-c.Pos && h.BaseOffset == c.From && h.NextOffset() == c.To &&
-		!h.IsControl() && (h.SizeBytes != markerBytes || h.IsTransactional() && h.BaseSequence >= 0)
+		!h.IsControl() && (h.SizeBytes != segment.MarkerBytes || h.IsTransactional() && h.BaseSequence >= 0)
 }
-
-// markerBytes is the size of a batch with a transaction marker.
-const markerBytes = 78
 
 // split divides a damaged range into the parts that a source can supply and those that none can. For example, if
 // offsets 100 to 199 are corrupt, and the only source lacks 150 to 159 too, the parts are 100 to 149 from that source,

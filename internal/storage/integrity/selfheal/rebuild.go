@@ -72,8 +72,8 @@ func (r *rebuild) derive(p *replay, e logview.Edit) error {
 	return err
 }
 
-// Rederive returns the replay for inactive segment i, whose records were restored without an edit. That happens if an
-// operator puts the file back, or if Tidemark 0.4.0 crashes during a backfill. The log must not be in use yet.
+// Rederive returns the replay from segment i on, whose records may have been restored without an edit, for example by
+// an operator who has put the file back. The segments must stay in the log until the result is installed.
 func (r *Restorer) Rederive(view *logview.Snapshot, i int) (logview.Replay, error) {
 	s := view.Segments[i]
 	b := rebuild{r, context.Background(), view, r.mayBeCompacted(s.BaseOffset())}

@@ -35,6 +35,7 @@ type Log interface {
 	Dir() string
 	Seals() *verification.Store
 	ActiveProducers() []producerstate.Entry
+	DecidedUntil(offset int64) int64
 	ListedSize(*segment.Segment) int64
 	Epochs() []checkpoint.EpochEntry
 	EpochAt(offset int64) int32

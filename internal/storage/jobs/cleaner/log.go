@@ -42,6 +42,7 @@ type Editor interface {
 // Replica decides what may expire, given the other replicas of the partition.
 type Replica interface {
 	HasPeers() bool
+	DecidedUntil(offset int64) int64
 	ClockRange(own time.Time) (earliest, latest time.Time, known bool)
 	KeepsTombstones() bool
 	NoteExpiry(logview.ExpiryBounds)

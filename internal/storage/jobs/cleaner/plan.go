@@ -48,7 +48,7 @@ func (p *plan) awaitsRepair() bool {
 // wanted reports whether the log should be compacted now.
 func (p *plan) wanted() bool {
 	pastMaxLag := p.delayMs > 0 && p.dirtyBytes > 0
-	return p.cleanBytes+p.dirtyBytes > 0 && !p.awaitsRepair() &&
+	return p.cleanBytes+p.dirtyBytes > 0 && !p.awaitsRepair() && p.Log.DecidedUntil(p.end) == p.end &&
 		(p.expiryDue || pastMaxLag || p.ratio() > p.cfg.MinCleanableDirtyRatio)
 }
 
@@ -83,7 +83,8 @@ func firstDirty(h *logview.Snapshot, checkpointed int64, known bool) (offset int
 }
 
 // measure finds where the round must end, and counts what it would read. A round stops before the active segment,
-// before the segment with the last stable offset, and before the first one that min.compaction.lag.ms protects.
+// before the segment with the last stable offset or an undecided transaction, and before the first one that
+// min.compaction.lag.ms protects.
 func (p *plan) measure(nowMs int64) error {
 	all := p.held.Segments
 	inactive := all[:len(all)-1]
@@ -92,7 +93,7 @@ func (p *plan) measure(nowMs int64) error {
 	if p.firstDirty < active {
 		dirty = inactive[floorSegment(inactive, p.firstDirty):]
 	}
-	end := min(p.held.LastStable, active)
+	end := p.Log.DecidedUntil(min(p.held.LastStable, active))
 	young, err := p.firstYoung(dirty, nowMs)
 	if err != nil {
 		return err

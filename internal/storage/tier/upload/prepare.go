@@ -20,6 +20,7 @@ type Log interface {
 	keyindexer.Log
 	Epochs() []checkpoint.EpochEntry
 	HasPeers() bool
+	DecidedUntil(offset int64) int64
 	FlushTo(offset int64) error
 	Seals() *verification.Store
 	ProducerSnapshot(view *logview.Snapshot, i int) ([]byte, error)
@@ -96,6 +97,10 @@ func (p *Preparer) prepare(ctx context.Context, u *Segment, held *logview.Snapsh
 	}
 	if u.Snapshot, err = u.log.ProducerSnapshot(held, i+1); err != nil {
 		return err
+	}
+	// The checks above may have rebuilt the transaction index or the snapshot.
+	if first := u.log.DecidedUntil(u.Next); first < u.Next {
+		return fmt.Errorf("%w: the marker of the transaction at offset %d may be corrupt or missing", ErrCorrupt, first)
 	}
 	return u.open(held.Segments[i], p.verified)
 }
