@@ -228,6 +228,9 @@ func newLogger(env *cli.Env) *slog.Logger { return logformat.Format("").Logger(e
 // runBroker runs a broker until a signal arrives, the broker fails or ctx ends. It calls ready once the broker accepts
 // clients. A signal during startup cancels it, which is not an error.
 func runBroker(ctx context.Context, env *cli.Env, options broker.Options, ready func(*broker.Broker)) error {
+	if err := checkNewLogDirs(options); err != nil {
+		return err
+	}
 	secretfile.RestrictNewFiles()
 	defer showRole(options.Properties)()
 	options.Logger = cmp.Or(options.Logger, newLogger(env))

@@ -22,6 +22,9 @@ import (
 
 // checkStart implements serve --check. The last line of output has the result.
 func checkStart(ctx context.Context, env *cli.Env, o serveOptions, options broker.Options) error {
+	if err := checkNewLogDirs(options); err != nil {
+		return reportCheck(env, o, broker.CheckResult{}, err)
+	}
 	options.SystemProperties = jaas.SystemProperties(os.Getenv("KAFKA_OPTS"))
 	options.ConnectToPeer = connectcheck.ConnectToPeer
 	checked, err := broker.Check(ctx, options)

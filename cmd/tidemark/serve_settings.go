@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -43,8 +42,8 @@ func (s settings) warn(logger *slog.Logger, file string) {
 }
 
 // settings merges the sources of configs. Later ones override earlier ones: the file, --data and --listen, --set, and
-// finally --join or --controller. The default directory and listener apply only if none is configured. They are Kafka's
-// defaults for kafka-server-start and for a node that is only a broker.
+// finally --join or --controller. The default directory and listener apply only if none is configured. The listener
+// is Kafka's default for kafka-server-start and for a node that is only a broker.
 func (o serveOptions) settings() (s settings, err error) {
 	props := map[string]string{}
 	if o.config != "" {
@@ -66,20 +65,20 @@ func (o serveOptions) settings() (s settings, err error) {
 	if o.listen != "" || o.readOnly {
 		props = resolveEarly(props, set)
 	}
-	data, listen := defaultData, defaultListen
-	brokerOnly := !o.readOnly && (config.BrokerOnly(props) || config.BrokerOnly(set))
-	if o.kafkaDefaults || brokerOnly {
-		data, listen = "/tmp/kafka-logs", ":9092"
+	merged := maps.Clone(props)
+	maps.Copy(merged, set)
+	listen := defaultListen
+	if o.kafkaDefaults || !o.readOnly && config.BrokerOnly(merged) {
+		listen = ":9092"
 	}
-	controllerOnly := !o.readOnly && (config.ControllerOnly(props) || config.ControllerOnly(set))
-	if controllerOnly { // a dedicated controller needs no directory for partitions
-		data = cmp.Or(set["metadata.log.dir"], props["metadata.log.dir"], data)
-	}
+	controllerOnly := !o.readOnly && config.ControllerOnly(merged)
 	if o.data != "" {
 		delete(props, "log.dir")
 		props["log.dirs"] = o.data
-	} else if props["log.dirs"] == "" && props["log.dir"] == "" {
-		props["log.dirs"] = data
+	} else if len(config.LogDirs(merged)) == 0 {
+		if props["log.dirs"], err = o.defaultLogDir(merged); err != nil {
+			return s, err
+		}
 	}
 	if o.listen != "" {
 		_, port, ok := cli.HostPort("host" + o.listen) // the host may be empty

@@ -21,7 +21,6 @@ import (
 	"tidemark/internal/broker"
 	"tidemark/internal/config"
 	"tidemark/internal/config/provider"
-	"tidemark/internal/storage/format/checkpoint"
 )
 
 const (
@@ -111,10 +110,6 @@ func checkFormatted(env *cli.Env, given map[string]string) error {
 		return cli.ConfigFailure(err)
 	}
 	dirs := append(config.LogDirs(props), config.Trim(props["metadata.log.dir"]))
-	mayBeFormatted := func(dir string) bool {
-		_, err := os.Stat(filepath.Join(dir, checkpoint.MetaPropertiesFile))
-		return dir != "" && !errors.Is(err, fs.ErrNotExist)
-	}
 	if props["process.roles"] == "" || slices.ContainsFunc(dirs, mayBeFormatted) {
 		return nil
 	}

@@ -10,13 +10,13 @@ import (
 
 func TestServerStartSettings(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "server.properties")
-	mustWrite(t, file, []byte("num.partitions=2\nnode.id=4\n"))
+	mustWrite(t, file, []byte("num.partitions=2\nnode.id=4\nprocess.roles=broker\n"))
 	o, err := parseServerStart([]string{file, "--override", "num.partitions=3", "--override=broker.rack=a=b",
 		"--override", "topsecret"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := map[string]string{"num.partitions": "3", "node.id": "4", "broker.rack": "a=b",
+	want := map[string]string{"num.partitions": "3", "node.id": "4", "broker.rack": "a=b", "process.roles": "broker",
 		"log.dirs": "/tmp/kafka-logs", "listeners": "PLAINTEXT://:9092"}
 	if got, err := o.settings(); err != nil || !maps.Equal(got.properties, want) {
 		t.Errorf("got %v, %v", got.properties, err)

@@ -34,20 +34,23 @@ var (
 // mistakes.
 func LogDirWarnings(props map[string]string) (warnings []string) {
 	for _, dir := range append(config.LogDirs(props), strings.TrimSpace(props["metadata.log.dir"])) {
-		why := properties.Pitfall(dir)
-		switch {
-		case strings.Contains(dir, "="): // a stray backslash has joined the next line, which may hold a secret
-			continue
-		case shellName().MatchString(dir):
-			why = "~ and variables are not expanded; use an absolute path"
-		case strings.Contains(dir, ";"):
-			why = "commas separate directories, not semicolons"
-		case driveName().MatchString(dir):
-			why = "it looks like a Windows path; use a path on this machine"
-		}
-		if why != "" {
+		// A stray backslash may have joined the next line, which may hold a secret.
+		if why := LogDirMistake(dir); why != "" && !strings.Contains(dir, "=") {
 			warnings = append(warnings, fmt.Sprintf("the log directory is literally named %s: %s", dir, why))
 		}
 	}
 	return warnings
+}
+
+// LogDirMistake returns why the name of a log directory is probably a mistake, or "".
+func LogDirMistake(dir string) string {
+	switch {
+	case shellName().MatchString(dir):
+		return "~ and variables are not expanded; use an absolute path"
+	case strings.Contains(dir, ";"):
+		return "commas separate directories, not semicolons"
+	case driveName().MatchString(dir):
+		return "it looks like a Windows path; use a path on this machine"
+	}
+	return properties.Pitfall(dir)
 }
