@@ -92,7 +92,7 @@ func (b *Broker) start() error {
 		return &interceptor{next: next, image: image, faults: &b.faults, serving: serving}
 	}
 	running, err := broker.Start(context.Background(), broker.Options{
-		Properties: config, Logger: b.options.Logger, FS: b.files, Intercept: intercept})
+		Properties: config, Logger: b.options.Logger, FS: b.files, Intercept: intercept, TestDefaults: true})
 	if err != nil {
 		endFaults()
 		return err

@@ -41,6 +41,9 @@ logs are recovered at the next startup.
 The data directory is a Kafka log directory (log.dirs). An empty directory is formatted
 automatically. If another process is using the directory, the broker does not start.
 
+A single node syncs each write before it acknowledges it. For bulk loads, use
+--set log.flush.interval.ms=1000. A cluster keeps three replicas of each topic instead.
+
 The broker reads Kafka's server.properties and warns about unknown configs. Values in --set
 override --data and --listen, which override --config.
 
@@ -85,8 +88,9 @@ which must not exist yet, or else a new directory in $TMPDIR. A crash or a secon
 it behind. With --stop-on-stdin and a pipe as stdin, the broker stops when its parent exits.
 
 With --test-defaults, groups rebalance without delay, internal topics have one partition, and a
-single node creates __consumer_offsets before it is ready. --temporary implies it, and also
-starts retention without the initial delay and syncs no files. Your own configs take precedence.
+single node creates __consumer_offsets before it is ready. Appends are not synced, and deleted
+topics are kept for only a minute. --temporary implies it, and also starts retention without the
+initial delay and syncs no files at all. Your own configs take precedence.
 
 Tidemark-specific configs:
 %s
@@ -118,8 +122,7 @@ const serveExample = `  tidemark serve
 
   # Node 1 of a three-node cluster. Run the same on kafka2 and kafka3 with their ids and hosts.
   tidemark serve --set node.id=1 --listen kafka1:9092 --controller kafka1:9093 \
-    --set controller.quorum.voters=1@kafka1:9093,2@kafka2:9093,3@kafka3:9093 \
-    --set default.replication.factor=3 --set min.insync.replicas=2`
+    --set controller.quorum.voters=1@kafka1:9093,2@kafka2:9093,3@kafka3:9093`
 
 // everyLevel disables level filtering in the handler, because the broker's loggers have their own levels.
 const everyLevel = slog.Level(math.MinInt32)

@@ -48,6 +48,7 @@ func (o serveOptions) adaptToTests(options *broker.Options) {
 		return
 	}
 	options.ForTests = true
+	options.TestDefaults = true
 	props := map[string]string{
 		"offsets.topic.num.partitions":                 "1",
 		"transaction.state.log.num.partitions":         "1",

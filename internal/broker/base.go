@@ -44,6 +44,16 @@ type baseOptions struct {
 	secret func() []byte
 	// failure is the prefix of the node's fatal error.
 	failure string
+	// single means that the node is a whole cluster.
+	single bool
+}
+
+// deployment returns nil for a read-only node, which stores nothing.
+func (o baseOptions) deployment(p *process) *config.Deployment {
+	if len(p.opts.ReadOnly) > 0 {
+		return nil
+	}
+	return &config.Deployment{Single: o.single, ForTests: p.opts.TestDefaults}
 }
 
 // baseNode holds the components that every node has. Its fields are immutable after newBaseNode returns.
@@ -79,7 +89,7 @@ const schedulerThreads = 10
 
 func newBaseNode(p *process, o baseOptions) (*baseNode, error) {
 	b := &baseNode{process: p, failure: o.failure}
-	static, err := config.NewNodeOfAnyRelease(o.properties)
+	static, err := config.NewDeployedNode(o.properties, o.deployment(p))
 	if err != nil {
 		return nil, err
 	}

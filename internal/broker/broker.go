@@ -54,6 +54,8 @@ type Options struct {
 	// ForTests makes a single node create the offsets topic during startup, so that the first consumer need not retry.
 	// It also removes the warning that the default admin port is taken.
 	ForTests bool
+	// TestDefaults keeps Kafka's defaults for syncing and for deleted topics; see config.Deployment.
+	TestDefaults bool
 	// FencingDelay, unless zero, replaces the two seconds for which a broker that stops stays in the metadata. It is for
 	// tests that stop many brokers on the real clock.
 	FencingDelay time.Duration

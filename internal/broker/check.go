@@ -86,9 +86,7 @@ func dryRunService(ctx context.Context, b *baseNode, dirs *disks, image *metadat
 		return err
 	}
 	b.acls.Load(image)
-	configs := metadata.FullDelta(image).Configs()
-	b.settings.WarnOfFlushMs(image, configs)
-	deadletter.WarnOfProblems(b.log, image, b.settings.Node(), configs)
+	deadletter.WarnOfProblems(b.log, image, b.settings.Node(), metadata.FullDelta(image).Configs())
 	b.settings.ListDifferences(image)
 	access.WarnOfTokens(b.log, b.settings.Static(), image)
 	partitions, err := dirs.Logs().PartitionDirs()

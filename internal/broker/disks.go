@@ -29,6 +29,8 @@ type disks struct {
 	online []func(partitions []kafka.TopicPartition)
 
 	broker brokerLifecycle // set before the node is ready
+	// lastEpoch is the epoch of the broker's last registration before this run. It is set before the logs are loaded.
+	lastEpoch int64
 	// crashed is set if the loaded logs were not shut down cleanly.
 	crashed atomic.Bool
 }
@@ -57,13 +59,14 @@ func (noLifecycle) AnnounceCordoned() {}
 // openDisks locks the directories by calling the open function. Set replicated if other brokers may have replicas of
 // the logs.
 func openDisks(b *baseNode, open func(ownership.Options) (*ownership.Dirs, error), replicated bool) (*disks, error) {
-	d := &disks{base: b, broker: noLifecycle{}}
+	d := &disks{base: b, broker: noLifecycle{}, lastEpoch: checkpoint.UnknownBrokerEpoch}
 	c := b.config()
 	storage := logdir.Options{FS: b.opts.FS, Dirs: c.LogDirs, Settings: settings.Directories(c), Replicated: replicated,
 		Clock: b.opts.Clock, Rand: rand.Uint64, NewID: ids.New, Scheduler: b.scheduler,
 		Logger: b.loggers.Logger(loggers.LogDir), Files: b.files, Pages: b.pages, Metrics: &b.logMetrics,
 		Memory: b.decompression, AcceptLost: b.opts.AcceptLostLogs, Tier: b.tiers.ForLogs(),
-		Offline: d.directoryFailed, Online: d.directoryOnline, Pause: d.pause, GroupCommit: true}
+		Offline: d.directoryFailed, Online: d.directoryOnline, Pause: d.pause, GroupCommit: true,
+		LastBrokerEpoch: func() int64 { return d.lastEpoch }}
 	var err error
 	d.Dirs, err = open(ownership.Options{Storage: storage, MetadataDir: c.MetadataLogDir, NodeID: c.NodeID,
 		ClusterID: b.opts.ClusterID, AcceptStrays: b.opts.AcceptStrays, Log: b.log})

@@ -31,9 +31,8 @@ type singleRole struct {
 
 func (r *singleRole) configure(p *process) (_ *baseNode, err error) {
 	r.baseNode, err = newBaseNode(p, baseOptions{properties: p.propertiesWithDefaultID(), servesClients: true,
-		decidesChanges: true,
-		usesTiers:      true,
-		users:          func() *metadata.Image { return r.quorum.Image() }, secret: func() []byte { return r.dirs.secret() }})
+		decidesChanges: true, usesTiers: true, single: true,
+		users: func() *metadata.Image { return r.quorum.Image() }, secret: func() []byte { return r.dirs.secret() }})
 	return r.baseNode, err
 }
 
@@ -60,6 +59,10 @@ func (r *singleRole) check(ctx context.Context) (err error) {
 	if len(r.settings.Node().Controller().Listeners) > 0 {
 		r.log.Info("this is a single node, which other brokers cannot join", "to_allow", config.OpenControllerKey+"=true")
 	}
+	if r.settings.Node().SyncsByDefault() {
+		r.log.Info("a single node syncs each write before it acknowledges it, so that a power loss cannot erase it",
+			"for_bulk_loads", "log.flush.interval.ms=1000")
+	}
 	if r.port, err = openAdminPort(ctx, r.baseNode, r.dirs, standaloneHealth{}, ""); err != nil {
 		return err
 	}
@@ -82,6 +85,7 @@ func (r *singleRole) start(ctx context.Context) (err error) {
 		Replicas: r.service.replicas, Ready: r.ready.Load, Scheduler: r.scheduler, Log: r.log})
 	r.dirs.broker = r.node
 
+	r.dirs.noteLastRun(r.quorum.Image())
 	if err := r.dirs.load(ctx, r.quorum.Image); err != nil {
 		return err
 	}

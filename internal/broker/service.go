@@ -131,7 +131,6 @@ func (s *brokerService) Follow(d *metadata.Delta, image *metadata.Image) {
 		s.applyConfigs(image)
 	}
 	s.applied.Store(image)
-	b.settings.WarnOfFlushMs(image, d.Configs())
 	deadletter.WarnOfProblems(b.log, image, b.settings.Node(), d.Configs())
 	s.deletions.Follow(d, b.opts.Clock())
 	b.tiers.Follow(d, image)
@@ -173,6 +172,7 @@ func (s *brokerService) reconfigure() {
 func (s *brokerService) scheduleHighWatermarks() {
 	interval := s.base.config().ReplicaHighWatermarkCheckpointInterval
 	s.base.scheduler.Every(interval, interval, s.replicas.CheckpointHighWatermarks)
+	s.base.scheduler.Every(0, interval, func() { s.dirs.recordSyncedLogs(s.applied.Load()) })
 }
 
 // startTiering starts uploading and deleting remote segments. Call it after serve. inSession is nil on a single

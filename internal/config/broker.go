@@ -56,7 +56,6 @@ type Broker struct {
 	NumRecoveryThreadsPerDataDir          int32
 	LogInitialTaskDelay                   time.Duration
 	LogRetentionCheckInterval             time.Duration
-	LogFlushSchedulerInterval             time.Duration
 	LogFlushOffsetCheckpointInterval      time.Duration
 	LogFlushStartOffsetCheckpointInterval time.Duration
 	LogSegmentDeleteDelay                 time.Duration
@@ -96,7 +95,7 @@ type Broker struct {
 	MaxSeries      int32
 	OpenFiles      int32 // 0 derives it from the process's descriptor limit
 
-	KeepDeletedTopics *time.Duration // nil to use LogSegmentDeleteDelay
+	KeepDeletedTopics time.Duration
 
 	KeyIndexBytesPerSecond int64
 
@@ -232,7 +231,6 @@ func (b *Broker) fillLog(n *Node) {
 	b.NumRecoveryThreadsPerDataDir = n.int("num.recovery.threads.per.data.dir")
 	b.LogInitialTaskDelay = n.ms("log.initial.task.delay.ms")
 	b.LogRetentionCheckInterval = n.ms("log.retention.check.interval.ms")
-	b.LogFlushSchedulerInterval = n.ms("log.flush.scheduler.interval.ms")
 	b.LogFlushOffsetCheckpointInterval = n.ms("log.flush.offset.checkpoint.interval.ms")
 	b.LogFlushStartOffsetCheckpointInterval = n.ms("log.flush.start.offset.checkpoint.interval.ms")
 	b.LogSegmentDeleteDelay = n.ms("log.segment.delete.delay.ms")
@@ -292,8 +290,9 @@ func (b *Broker) fillOwn(n *Node) {
 	b.MemoryBytes = n.long(MemoryKey)
 	b.MaxSeries = n.int(MaxSeriesKey)
 	b.OpenFiles = n.int("tidemark.open.files")
-	if _, set := n.effective["tidemark.deleted.topics.keep.ms"]; set {
-		b.KeepDeletedTopics = new(n.ms("tidemark.deleted.topics.keep.ms"))
+	b.KeepDeletedTopics = n.ms(deleteDelayKey)
+	if !n.values[keepDeletedKey].null {
+		b.KeepDeletedTopics = n.ms(keepDeletedKey)
 	}
 	b.KeyIndexBytesPerSecond = n.long("tidemark.key.index.bytes.per.second")
 	b.ScrubInterval = n.ms("tidemark.scrub.interval.ms")

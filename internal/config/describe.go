@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -46,6 +47,7 @@ type Synonym struct {
 // DescribeTopic returns the configs of a topic with the given overrides, sorted by name. The error is an [*Error] if an
 // override is not of its key's type.
 func (n *Node) DescribeTopic(overrides map[string]string) ([]Entry, error) {
+	n = n.forTopic(overrides)
 	values, err := overridden(topicDefinitions(), n.topicDefaults, overrides)
 	if err != nil {
 		return nil, err
@@ -220,7 +222,7 @@ func exactDefinition(name string) *Definition {
 }
 
 // synonyms lists the sources of a broker key and its synonyms, in this order: dynamic for the broker, dynamic for the
-// cluster, static, Kafka's default. As in Kafka, the list starts at the first entry for the key itself, even if an
+// cluster, static, the default. As in Kafka, the list starts at the first entry for the key itself, even if an
 // earlier synonym determines the value.
 func (n *Node) synonyms(name string, sensitive bool) []Synonym {
 	var all []Synonym
@@ -248,7 +250,7 @@ func (n *Node) synonyms(name string, sensitive bool) []Synonym {
 	}
 	for _, key := range keys {
 		if def := exactDefinition(key); def != nil && !def.Null && !def.Required {
-			add(key, def.Default, SourceDefault)
+			add(key, cmp.Or(n.ownDefaults[key], def.Default), SourceDefault)
 		}
 	}
 	first := slices.IndexFunc(all, func(s Synonym) bool { return s.Name == name })

@@ -67,7 +67,7 @@ var logKeys = []Definition{
 	key("log.segment.delete.delay.ms", Long, "60000", atLeast(0), High,
 		"Default for the topic config file.delete.delay.ms."),
 	key("log.flush.scheduler.interval.ms", Long, "9223372036854775807", nil, High,
-		"Interval in ms between checks for logs that have to be flushed."),
+		"Default for log.flush.interval.ms."),
 	nullKey("log.flush.interval.ms", Long, nil, High,
 		"Default for the topic config flush.ms; null to use log.flush.scheduler.interval.ms."),
 	key("log.flush.offset.checkpoint.interval.ms", Int, "60000", atLeast(0), High,

@@ -53,9 +53,9 @@ var ownKeys = []Definition{
 	key(OpenControllerKey, Boolean, "false", nil, High,
 		"With process.roles=broker,controller: open the controller's listeners, so that other nodes can join. They are "+
 			"always open if other controllers are configured."),
-	nullKey("tidemark.deleted.topics.keep.ms", Long, atLeast(0), Medium,
+	nullKey(keepDeletedKey, Long, atLeast(0), Medium,
 		"Time in ms for which tidemark log undelete can restore a deleted topic, unless the disk fills up; by default "+
-			"log.segment.delete.delay.ms."),
+			"six hours, or log.segment.delete.delay.ms if that is set."),
 	nullKey(JAASFileKey, String, nil, Medium,
 		"Path of a JAAS file with a section KafkaServer; by default -Djava.security.auth.login.config in KAFKA_OPTS."),
 	key("tidemark.key.index.bytes.per.second", Long, "209715200", atLeast(1<<20), Low,

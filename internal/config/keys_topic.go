@@ -23,8 +23,7 @@ var topicKeys = []Definition{
 		"Force data to disk after this many records of a partition. Usually left to replication and the "+
 			"operating system."),
 	key("flush.ms", Long, "9223372036854775807", atLeast(0), Medium,
-		"Force data to disk when the oldest unflushed record has waited this many ms; checked every "+
-			"log.flush.scheduler.interval.ms of the broker."),
+		"Force data to disk when the oldest unflushed record has waited this many ms."),
 	key("retention.bytes", Long, "-1", nil, Medium,
 		"With the delete policy, the oldest segments of a partition are deleted as long as at least this many bytes "+
 			"remain; -1 for no limit."),

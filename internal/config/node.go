@@ -17,6 +17,8 @@ type Node struct {
 	dynamicDefault map[string]string                // cluster-wide dynamic configs
 	dynamicBroker  map[string]string                // per-broker dynamic configs
 	effective      map[string]string                // all three merged
+	ownDefaults    map[string]string                // the deployment's defaults for keys that are not in effective
+	deployment     *Deployment                      // nil for Kafka's defaults
 	unused         map[string]error                 // why each individually valid dynamic config was not applied
 	values         map[string]value                 // parsed values of all defined keys, including defaults
 	topicDefaults  map[string]value                 // values for topics without overrides
@@ -39,7 +41,12 @@ func NewNode(static map[string]string) (*Node, error) {
 // NewNodeOfAnyRelease is like NewNode, but also allows values that only an older Kafka accepts. A broker calls
 // [Node.CheckStatic] once it knows the feature levels.
 func NewNodeOfAnyRelease(static map[string]string) (*Node, error) {
-	n := &Node{static: fillNodeID(static), release: ownRelease}
+	return NewDeployedNode(static, nil)
+}
+
+// NewDeployedNode is like NewNodeOfAnyRelease, but applies the defaults of a deployment, unless that is nil.
+func NewDeployedNode(static map[string]string, d *Deployment) (*Node, error) {
+	n := &Node{static: fillNodeID(static), deployment: d, release: ownRelease}
 	n.effective = n.static
 	if err := n.resolve(); err != nil {
 		return nil, err
@@ -67,11 +74,14 @@ func fillNodeID(props map[string]string) map[string]string {
 
 // resolve parses n.effective and derives the rest of n from it.
 func (n *Node) resolve() error {
+	n.ownDefaults = n.deployment.defaults(n.effective)
+	props := maps.Clone(n.effective)
+	maps.Copy(props, n.ownDefaults)
 	var err error
-	if n.values, err = parseAllAt(anyRelease, brokerDefinitions(), n.effective); err != nil {
+	if n.values, err = parseAllAt(anyRelease, brokerDefinitions(), props); err != nil {
 		return err
 	}
-	own, err := parseAll(ownDefinitions(), n.effective)
+	own, err := parseAll(ownDefinitions(), props)
 	if err != nil {
 		return err
 	}

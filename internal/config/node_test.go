@@ -204,7 +204,7 @@ func TestBroker(t *testing.T) {
 		"advertised.listeners":           "PLAINTEXT://h:1,INNER://h:1",
 		"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,INNER:SSL",
 		"inter.broker.listener.name":     "inner", "log.dirs": "/a, /b",
-		"log.flush.scheduler.interval.ms": "9223372036854775807",
+		"log.retention.check.interval.ms": "9223372036854775807",
 		"connections.max.idle.ms":         "5000", "cordoned.log.dirs": "*", "max.connections.per.ip.overrides": "::1:7, h:8",
 	}).Broker()
 	want := []Listener{{"PLAINTEXT", "PLAINTEXT", "", 9092}, {"INNER", "SSL", "::1", 9093}}
@@ -222,8 +222,8 @@ func TestBroker(t *testing.T) {
 	if !slices.Equal(b.LogDirs, dirs) || !slices.Equal(b.CordonedLogDirs, dirs) || b.MetadataLogDir != "/a" {
 		t.Errorf("directories %v %v %s", b.LogDirs, b.CordonedLogDirs, b.MetadataLogDir)
 	}
-	if b.LogFlushSchedulerInterval != math.MaxInt64 || b.ConnectionsMaxIdle != 5*time.Second {
-		t.Errorf("times %v %v", b.LogFlushSchedulerInterval, b.ConnectionsMaxIdle)
+	if b.LogRetentionCheckInterval != math.MaxInt64 || b.ConnectionsMaxIdle != 5*time.Second {
+		t.Errorf("times %v %v", b.LogRetentionCheckInterval, b.ConnectionsMaxIdle)
 	}
 	if diff := cmp.Diff(map[string]int32{"::1": 7, "h": 8}, b.MaxConnectionsPerIPOverrides); diff != "" {
 		t.Error(diff)

@@ -43,8 +43,7 @@ func brokerSynonyms(name string) []string {
 }
 
 // unitSynonyms returns the keys for the same setting in several units, or nil when name is not one of them. As in
-// Kafka, log.flush.interval.ms falls back to log.flush.scheduler.interval.ms but not vice versa, because the latter is
-// also a setting in its own right.
+// Kafka, log.flush.interval.ms falls back to log.flush.scheduler.interval.ms but not vice versa.
 func unitSynonyms(name string) []string {
 	switch {
 	case slices.Contains(rollKeys, name):

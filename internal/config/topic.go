@@ -106,7 +106,7 @@ func TopicDefaults(overrides map[string]string) (commitlog.Config, error) {
 // release, and unknown ones are ignored. The broker's defaults are validated too. The error is for the first invalid
 // value in definition order.
 func (n *Node) topicValues(release metadata.Release, overrides map[string]string) (map[string]value, error) {
-	values := maps.Clone(n.topicDefaults)
+	values := maps.Clone(n.forTopic(overrides).topicDefaults)
 	for _, def := range topicDefinitions().ordered {
 		var err error
 		if _, set := overrides[def.Name]; set {

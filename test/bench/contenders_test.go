@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"testing"
 
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/proc"
 )
@@ -31,8 +32,12 @@ func kafkaWith(k *oracle.Kafka, settings map[string]string) contender {
 	}}
 }
 
-// tidemarkAt is the contender with the given binary.
+// tidemarkAt is the contender with the given binary. It flushes as Kafka does.
 func tidemarkAt(name, tidemark string, settings map[string]string) contender {
+	return tidemarkWithOwnDefaults(name, tidemark, node.FlushingAsKafka(settings))
+}
+
+func tidemarkWithOwnDefaults(name, tidemark string, settings map[string]string) contender {
 	return contender{name, func(b *testing.B, dir string, port int) *proc.Process {
 		args := []string{"serve", "--data", dir, "--listen", loopback(port), "--log-level", "warn",
 			"--set", "tidemark.admin.listener=" + loopback(0)}

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/test/harness/oracle"
 	"tidemark/test/harness/proc"
 )
 
@@ -107,7 +108,7 @@ func (h *headline) runAll(chosen []workload, store func(workload, []round)) {
 	perWorkload := warm + 3*time.Duration(*roundsFlag)*(*timeFlag)
 	h.steps, h.planned = len(chosen), time.Duration(len(chosen))*(warm+perWorkload)
 	if !chosen[0].restarts {
-		h.replaceBrokers(steadySettings)
+		h.replaceBrokers(tidemarkAt, steadySettings)
 	}
 	for _, w := range chosen {
 		if !w.restarts && againstKafka() && warm > 0 {
@@ -125,7 +126,7 @@ func (h *headline) runAll(chosen []workload, store func(workload, []round)) {
 		h.isolate(w.name, func() {
 			defer h.cleanUp()
 			if w.restarts {
-				h.replaceBrokers(nil)
+				h.replaceBrokers(tidemarkAt, nil)
 			}
 			e := w.setUp(h)
 			if !w.restarts {
@@ -183,19 +184,20 @@ func (h *headline) runRound(w workload, e experiment, n int) (out round) {
 func (h *headline) tidemark() *rig { return h.rigs[len(h.rigs)-1] }
 
 // replaceBrokers starts brokers that have only startTopic, in place of those that are running.
-func (h *headline) replaceBrokers(settings map[string]string) {
+func (h *headline) replaceBrokers(at func(name, binary string, settings map[string]string) contender,
+	settings map[string]string) {
 	for _, r := range h.rigs {
 		r.process.Kill(h.b)
 		h.check(os.RemoveAll(r.dir))
 	}
-	current := tidemarkAt("Tidemark", proc.Tidemark(h.b), settings)
+	current := at("Tidemark", proc.Tidemark(h.b), settings)
 	switch {
 	case *aloneFlag:
 		h.both = []contender{current}
 	case *baselineFlag != "":
-		h.both = []contender{tidemarkAt(baselineName, *baselineFlag, settings), current}
+		h.both = []contender{at(baselineName, *baselineFlag, settings), current}
 	default:
-		h.both = contenders(h.b, settings)
+		h.both = []contender{kafkaWith(oracle.Get(h.b, oracle.Version), settings), current}
 	}
 	h.rigs = h.startIn(h.dir, h.both)
 	for _, r := range h.rigs {

@@ -183,7 +183,7 @@ func (s *session) startWithTLS(r *rig, ca *certs.Certificate) string {
 			"listeners", listeners+",CONTROLLER://"+controller, "controller.quorum.voters", "1@"+controller))
 	} else {
 		args := []string{"serve", "--data", r.dir, "--log-level", "warn", "--set", "tidemark.admin.listener="}
-		for key, value := range settings {
+		for key, value := range node.FlushingAsKafka(settings) {
 			args = append(args, "--set", key+"="+value)
 		}
 		r.process = proc.Start(s.b, "tidemark", proc.Tidemark(s.b), args...)

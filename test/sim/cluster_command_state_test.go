@@ -100,12 +100,12 @@ func moveResumedWithoutDestinations(_ *testing.T, _ *cluster.Cluster, o clusterO
 
 func TestClusterCommandDoesNotWaitForKeptReplicas(t *testing.T) {
 	options := fourBrokers
-	options.Settings = map[string]string{"replica.fetch.max.bytes": "20000", "tidemark.deleted.topics.keep.ms": "21600000"}
+	options.Settings = map[string]string{"replica.fetch.max.bytes": "20000", "log.segment.delete.delay.ms": "21600000"}
 	run(t, options, operate(func(t *testing.T, _ *cluster.Cluster, o clusterOperator) {
 		o.fill("orders", nil, []int32{1, 2, 3})
 		r, began := o.startSlowly("set-replication-factor 4 --topic orders"), time.Now()
 		o.setFree(50_000, 4)
-		r.want(1, "broker 4 has tidemark.deleted.topics.keep.ms=21600000", "not enough disk space")
+		r.want(1, "broker 4 has log.segment.delete.delay.ms=21600000", "not enough disk space")
 		if waited := time.Since(began); waited > time.Minute {
 			t.Errorf("the command has waited for %v", waited)
 		}

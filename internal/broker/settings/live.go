@@ -21,9 +21,6 @@ type Live struct {
 
 	faults     sync.Map    // the texts of the errors that Apply has seen
 	summarized atomic.Bool // SummarizeDifferences has logged the errors found at startup
-
-	// flushWarned holds the topics that WarnOfFlushMs has logged; the key "" is for the broker's own config.
-	flushWarned map[string]bool
 }
 
 // New returns a Live that has only the static configs.

@@ -3,7 +3,6 @@
 package tiers
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -197,8 +196,7 @@ func fitCopiers(c config.TieredStorage, bytes int64) config.TieredStorage {
 }
 
 func (s *Storage) keepDeleted() time.Duration {
-	c := s.settings.Broker()
-	return *cmp.Or(c.KeepDeletedTopics, &c.LogSegmentDeleteDelay)
+	return s.settings.Broker().KeepDeletedTopics
 }
 
 // downloadCloseTimeout limits the wait for a download that cannot be interrupted, such as a read from a hung network

@@ -75,7 +75,7 @@ func (p *Partition) appendLocked(batch []byte, o AppendOptions) (commitlog.Appen
 		return notAppended, err
 	}
 	if o.AllInSync && !p.state.enoughInSync() {
-		return notAppended, ErrNotEnoughReplicas
+		return notAppended, p.state.notEnoughReplicas()
 	}
 	if !o.AllInSync && p.tracker != nil && p.cluster != nil && p.cluster.Lease != nil {
 		p.cluster.Lease.useRegularSession()

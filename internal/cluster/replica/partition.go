@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync/atomic"
@@ -252,6 +253,13 @@ func (p *Partition) checkEpoch(caller int32) error {
 func (p *Partition) setHighWatermark(log *commitlog.Log, hw int64) {
 	log.UpdateHighWatermark(hw)
 	p.hw.Store(hw)
+}
+
+// notEnoughReplicas names the config, which Kafka's response does not. The user may never have set it.
+func (s State) notEnoughReplicas() error {
+	return kafka.Reject(ErrNotEnoughReplicas, fmt.Sprintf("Only %d of %d replicas are in sync, and min.insync.replicas "+
+		"is %d. Start the missing brokers, or lower min.insync.replicas for the topic.", len(s.ISR), len(s.Replicas),
+		s.MinInSyncReplicas))
 }
 
 // enoughInSync reports whether min.insync.replicas allows an append with acks=all.

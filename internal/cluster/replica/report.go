@@ -14,22 +14,23 @@ func (m *Manager) DescribeLogs(partitions []kafka.TopicIDPartition) []*controlle
 	logs := make([]*controller.ReplicaLog, len(partitions))
 	for i, id := range partitions {
 		if p, err := m.PartitionByID(id.TopicID, id.Partition); err == nil {
-			logs[i] = p.describeLog(m.opts.Dirs.HighWatermark(p.Name()))
+			logs[i] = p.describeLog(m.opts.Dirs.HighWatermark(p.Name()), m.opts.Dirs.AppendsSynced(p.Name()))
 		}
 	}
 	return logs
 }
 
-func (p *Partition) describeLog(checkpointed int64) *controller.ReplicaLog {
+func (p *Partition) describeLog(checkpointed int64, synced bool) *controller.ReplicaLog {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	if p.offline != nil || p.log == nil {
 		return nil
 	}
 	l := &controller.ReplicaLog{Broker: p.nodeID, LeaderEpoch: p.state.LeaderEpoch, EndOffset: p.log.EndOffset(),
-		HighWatermark: p.hw.Load(), Synced: p.log.Config().FlushMessages <= 1, StartOffset: new(p.log.StartOffset())}
+		HighWatermark: p.hw.Load(), StartOffset: new(p.log.StartOffset()),
+		PromisesSync: synced || p.log.Config().FlushMessages <= 1, AppendsSynced: synced}
 	// A crash cannot shorten a synced log below its checkpointed high watermark, so such a log has lost records.
-	l.Incomplete = p.log.HasHoles() || l.Synced && l.EndOffset < checkpointed
+	l.Incomplete = p.log.HasHoles() || l.PromisesSync && l.EndOffset < checkpointed
 	epochs := p.log.Epochs()
 	for _, e := range epochs[max(len(epochs)-maxReportedEpochs, 0):] {
 		if e.StartOffset < l.EndOffset {

@@ -132,11 +132,11 @@ func leftoverDirs(cs *clusterState, add func(*Finding)) {
 		case !l.inUse:
 			finding.advise("The broker removes it after the next startup; to free the space now, remove it yourself, which " +
 				"deletes its records permanently. If the topic was deleted by mistake, tidemark log undelete can restore it.")
-		case cs.nowMs-l.renamedMs < 2*cs.minDurationMs: // by default, a broker keeps the directory for a minute
+		case cs.nowMs-l.renamedMs < 2*cs.minDurationMs: // by default, a replica that has moved is kept for a minute
 			continue
 		default:
-			finding.advise("The broker keeps it for tidemark.deleted.topics.keep.ms, so that the topic can be " +
-				"restored, or else for log.segment.delete.delay.ms. If it stays longer, check its permissions.").asNote()
+			finding.advise("The broker keeps it for tidemark.deleted.topics.keep.ms, by default six hours, so that the " +
+				"topic can be restored. If it stays longer, check its permissions.").asNote()
 		}
 		add(cs.withBroker(finding, l.broker).forPartition(l.Topic, l.Partition))
 	}

@@ -67,8 +67,7 @@ func (a *Auditor) keptUntil() any {
 	if a.OnController {
 		return "the end of each broker's tidemark.deleted.topics.keep.ms"
 	}
-	b := a.Node().Broker()
-	return a.Began.Add(*cmp.Or(b.KeepDeletedTopics, &b.LogSegmentDeleteDelay)).Truncate(time.Second)
+	return a.Began.Add(a.Node().Broker().KeepDeletedTopics).Truncate(time.Second)
 }
 
 func (a *Auditor) addedPartitions(request *kmsg.CreatePartitionsRequest, response *kmsg.CreatePartitionsResponse) {

@@ -199,6 +199,7 @@ func (l *Log) store(w *pendingWrite, update *producerstate.Update) error {
 			return l.fail("append to "+l.name, err)
 		}
 	}
+	l.scheduleFlush()
 	return nil
 }
 

@@ -113,7 +113,7 @@ func TestOnlyReplicaKeepsWhatACrashCannotExplain(t *testing.T) {
 		"synced before a roll":     func(m *commitModel) { m.edit(3, zeroSector); m.cfg.FlushMessages = 1 },
 		"below the high watermark": func(m *commitModel) {
 			m.edit(6, zeroSector)
-			m.cfg.FlushMessages, m.highWatermark = 2, 9
+			m.cfg.FlushMessages, m.highWatermark = 1, 9
 		},
 		"compacted": func(m *commitModel) { m.edit(3, dropLastBatch); m.cfg.CleanupPolicy = CleanupCompact },
 		"compacted under another config": func(m *commitModel) {

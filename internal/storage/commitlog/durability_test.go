@@ -164,18 +164,6 @@ func TestFailedRollAndCloseAreReported(t *testing.T) {
 	}
 }
 
-// flush.ms counts from this time.
-func TestLastFlushIsTheTimeOfOpenOrOfAFlush(t *testing.T) {
-	r := newReplica(t, 1)
-	for range 2 {
-		if got := r.log.LastFlush(); !got.Equal(r.clock()) {
-			t.Errorf("last flush at %v, want %v", got, r.clock())
-		}
-		r.nowMs += 1000
-		must.Succeed(t, r.log.Flush())
-	}
-}
-
 // A seal lets the next startup skip the checks of a segment.
 func TestFailedFlushSealsNoSegment(t *testing.T) {
 	r := newReplica(t, 3)

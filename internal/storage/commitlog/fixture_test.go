@@ -134,7 +134,7 @@ func (w *testLog) open() error {
 		SyncAll: syncAll, SyncAllMinFiles: w.many, FlushSlots: w.flushSlots,
 		FS: w.fs, Dir: testDir, Topic: "t", Config: w.cfg, Clock: w.clock, TopicID: kafka.UUID{1},
 		TimeStepsMinBytes: w.stepsMinBytes, RecoveryPoint: w.point, StartOffset: w.start,
-		Clean: w.clean, HighWatermark: w.highWatermark, Tier: w.tier, Replicated: w.replicated,
+		AppendsSynced: w.cfg.FlushMessages == 1, Clean: w.clean, HighWatermark: w.highWatermark, Tier: w.tier, Replicated: w.replicated,
 		Save:  func() { w.point = w.log.RecoveryPoint() },
 		Files: filecache.New(w.fs, 4), Pages: index.NewCache(64 << 10),
 		After: func(_ time.Duration, task func()) { w.later = append(w.later, task) }, Logger: w.logger,

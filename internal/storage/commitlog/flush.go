@@ -147,7 +147,6 @@ const parallelSyncs = 8
 // advanceRecoveryPoint moves the recovery point up to offset, or to the log end if a truncation has lowered that. If
 // the leader epochs are not on disk, the recovery point stays, so that recovery can still find them in the batches.
 func (l *Log) advanceRecoveryPoint(offset int64) {
-	l.lastFlushMs.Store(l.now())
 	offset = min(offset, l.EndOffset())
 	if !l.epochs.Dirty() && l.view.Load().restoringBelow == 0 {
 		raiseOffset(&l.recoveryPoint, offset)

@@ -48,9 +48,14 @@ func (l *Log) DefersFlushes() bool {
 		(l.config().FlushMessages != math.MaxInt64 || l.groupCommit.synced.Load() < l.groupCommit.required.Load())
 }
 
-// requireFlush makes a flush due if an append up to end reaches flush.messages. The caller holds mu.
+// requireFlush makes a flush due if an append up to end reaches flush.messages. A value that was raised since the
+// append began does not count yet, because the log may still be listed as synced. The caller holds mu.
 func (l *Log) requireFlush(end int64) {
-	if end-max(l.groupCommit.synced.Load(), l.groupCommit.required.Load()) >= l.config().FlushMessages {
+	messages := l.config().FlushMessages
+	if began := l.writer.retractedFor; began != nil {
+		messages = min(messages, began.FlushMessages)
+	}
+	if end-max(l.groupCommit.synced.Load(), l.groupCommit.required.Load()) >= messages {
 		l.groupCommit.required.Store(end)
 	}
 }

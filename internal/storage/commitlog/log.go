@@ -6,7 +6,6 @@ import (
 	"math"
 	"path/filepath"
 	"sync/atomic"
-	"time"
 
 	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
@@ -55,7 +54,6 @@ type Log struct {
 	// flushed. After an unclean shutdown or a truncation it may lie below the log start.
 	recoveryPoint atomic.Int64
 
-	lastFlushMs atomic.Int64
 	// unlistedGaps holds the first offset of each gap that Open found after a segment that the manifest does not list,
 	// or nil. Reads skip these gaps, and a follower tries to fill them.
 	unlistedGaps atomic.Pointer[[]int64]
@@ -76,10 +74,10 @@ type Log struct {
 		flushing      bool           // flushPending is scheduled or running
 		epochsPending bool           // the leader epochs may not be on disk; the next append first flushes them
 
-		// retracted means that the checkpoints and verification records refer to no offset beyond the log end. If it is
-		// false, the next append first corrects them.
-		retracted   bool
-		truncatedTo int64 // the lowest truncation offset since the last TruncatedTo, or math.MaxInt64
+		// retractedFor is the config with which the checkpoints and verification records were last corrected, or nil if they
+		// may refer to an offset beyond the log end. If it is not the current config, the next append first corrects them.
+		retractedFor *Config
+		truncatedTo  int64 // the lowest truncation offset since the last TruncatedTo, or math.MaxInt64
 		// truncatedForFuture is the lowest offset that was truncated, or whose segment was replaced, since the future
 		// replica in another log directory last asked; math.MaxInt64 if there is none.
 		truncatedForFuture int64
@@ -90,6 +88,7 @@ type Log struct {
 
 	// These fields do their own synchronization.
 	groupCommit groupCommit
+	flushTimer  flushTimer
 	corruption  corruptionState
 	epochCheck  leaderepoch.Check // tracks the comparison of the leader epoch file with the batches
 	space       selfheal.Space    // reserves disk space for repairs, backfills and cut-* files
@@ -109,7 +108,6 @@ func newLog(o Options) *Log {
 	l.firstUnstable.Store(-1)
 	l.writer.truncatedTo = math.MaxInt64
 	l.writer.truncatedForFuture = math.MaxInt64
-	l.lastFlushMs.Store(l.now())
 	return l
 }
 
@@ -129,9 +127,11 @@ func (l *Log) SetDir(dir string) {
 // UpdateConfig replaces the configs. Index interval, index size, jitter and preallocation apply from the next segment.
 // If remote storage is switched off, the log start offset moves to the local start.
 func (l *Log) UpdateConfig(c Config) {
-	if c != l.Config() {
-		defer l.changed()
+	if c == l.Config() {
+		return
 	}
+	defer l.changed()
+	defer l.scheduleFlush()
 	if c.RemoteStorageEnable != l.Tiered() {
 		l.switchTiering(&c)
 		return
@@ -141,9 +141,6 @@ func (l *Log) UpdateConfig(c Config) {
 
 // RecoveryPoint returns the offset below which everything is durable.
 func (l *Log) RecoveryPoint() int64 { return l.recoveryPoint.Load() }
-
-// LastFlush returns when the log was last flushed, or else when it was opened.
-func (l *Log) LastFlush() time.Time { return time.UnixMilli(l.lastFlushMs.Load()) }
 
 // UnflushedMessages returns the number of offsets that are not durable yet.
 func (l *Log) UnflushedMessages() int64 { return l.EndOffset() - l.RecoveryPoint() }

@@ -49,6 +49,9 @@ type Options struct {
 	// SyncedTo is for a log that is known to be synced beyond RecoveryPoint. Recovery checks the batches below it, but
 	// neither rewrites them nor takes them for torn writes.
 	SyncedTo int64
+	// AppendsSynced means that the last run synced each append before it acknowledged the records or rolled the segment.
+	// Config cannot tell, because it may have changed since.
+	AppendsSynced bool
 	// KeepIntact means that RecoveryPoint may be far too low, so corruption above it need not come from a crash. A log
 	// without other replicas then truncates no intact batch.
 	KeepIntact bool
@@ -103,6 +106,8 @@ type Options struct {
 	Reserved *selfheal.ReservedSpace
 	// After runs a task after a delay. The log uses it to remove *.deleted files. If it is nil, there is no delay.
 	After func(delay time.Duration, task func())
+	// Timer runs a task on another goroutine after a delay. If it is nil, flush.ms has no effect.
+	Timer func(delay time.Duration, task func())
 	// Failed, if set, is called once with the first I/O error of an append, flush, roll or truncation. Any lock may
 	// be held during the call, so Failed must not call back into it.
 	Failed func(error)
@@ -111,9 +116,9 @@ type Options struct {
 	// The caller should checkpoint it, because a recovery may delete everything from there on. A tiered log also calls it
 	// to have its log start offset checkpointed. No lock is held during the call.
 	Save func()
-	// Retract, if set, is called before the first append after Open or a truncation. It must durably lower any checkpoint
-	// entry that exceeds the current state of the log, or that entry would appear to describe the new records. If it
-	// fails, so does the append. No lock is held during the call.
+	// Retract, if set, is called before the first append after Open, a truncation or a config change. It must durably
+	// correct any checkpoint entry that would wrongly appear to describe the new records, such as one that exceeds the
+	// current state of the log. If it fails, so does the append. No lock is held during the call.
 	Retract func(*Log) error
 
 	Metrics *Metrics // may be nil

@@ -5,7 +5,8 @@ package commitlog
 func (l *Log) lockForAppend() error {
 	l.mu.Lock()
 	for {
-		if err := l.writable(); err != nil || l.writer.retracted {
+		config := l.config()
+		if err := l.writable(); err != nil || l.writer.retractedFor == config {
 			return err
 		}
 		generation := l.Generation()
@@ -15,12 +16,14 @@ func (l *Log) lockForAppend() error {
 		if err != nil {
 			return err
 		}
-		l.writer.retracted = l.Generation() == generation // a truncation or an edit may have lowered an offset again
+		if l.Generation() == generation { // otherwise a truncation or an edit may have lowered an offset again
+			l.writer.retractedFor = config
+		}
 	}
 }
 
 // retract removes all references to records beyond the log end from the checkpoints and verification records. It must
-// precede the first append after Open or a truncation. The caller holds no lock.
+// precede the first append after Open, a truncation or a config change. The caller holds no lock.
 //
 // For example, after a truncation from 100 to 80, the checkpointed recovery point may still be 100. If the log appended
 // new records at 80 and then crashed, recovery would take them for durable. Waiting for that append lets the

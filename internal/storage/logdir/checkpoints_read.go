@@ -11,11 +11,12 @@ import (
 
 // readCheckpoints reads and removes the clean shutdown marker, and reads the checkpoint files. It keeps the usable
 // lines of a malformed file, whereas Kafka takes the directory offline.
-func (d *directory) readCheckpoints(logger *slog.Logger) (err error) {
+func (m *Manager) readCheckpoints(d *directory) (err error) {
 	if d.clean, err = checkpoint.TakeCleanShutdown(d.fs, d.path); err != nil {
 		return err
 	}
 	d.localStarts = dataloss.ReadLocalStarts(d.fs, d.path, d.clean)
+	d.syncedLogs.read(d, m.opts.LastBrokerEpoch)
 	d.startOffsetsLost = d.hasLostStartOffsets()
 	for name, into := range map[string]*checkpoint.Offsets{checkpoint.RecoveryPointFile: &d.recoveryPoints,
 		checkpoint.LogStartOffsetFile: &d.startOffsets, checkpoint.HighWatermarkFile: &d.highWatermarks} {
@@ -25,7 +26,7 @@ func (d *directory) readCheckpoints(logger *slog.Logger) (err error) {
 		}
 		if kept != "" {
 			d.recoveryPointsLost = d.recoveryPointsLost || name == checkpoint.RecoveryPointFile
-			logger.Warn("checkpoint file was malformed and has been rewritten with its usable lines", "file",
+			m.opts.Logger.Warn("checkpoint file was malformed and has been rewritten with its usable lines", "file",
 				d.file(name), "lines", len(*into), "kept", kept)
 		}
 	}

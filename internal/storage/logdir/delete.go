@@ -1,15 +1,13 @@
 package logdir
 
 import (
-	"path/filepath"
-
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/format/layout"
 )
 
 // Delete removes a partition and its future replica from the manager, and renames their directories. The files are
-// removed after Settings.KeepDeleted; as in Kafka, the topic's file.delete.delay.ms does not apply. Reads in progress
-// keep their segments.
+// removed after Settings.KeepDeleted, or after Settings.DeleteDelay if the topic still exists. As in Kafka, the topic's
+// file.delete.delay.ms does not apply. Reads in progress keep their segments.
 //
 // Errors: ErrUnknownPartition; *OfflineError, also for an I/O error, which takes the directory offline.
 func (m *Manager) Delete(tp kafka.TopicPartition) error {
@@ -80,12 +78,13 @@ func (m *Manager) discard(tp kafka.TopicPartition, e *entry) error {
 	if err := e.log.Abandon(); err != nil {
 		m.opts.Logger.Warn("cannot close the log of a deleted partition", "partition", tp.String(), "error", err)
 	}
-	renamed := filepath.Join(e.dir.path, dirName(tp, m.opts.NewID(), layout.Deleted))
-	if err := m.renamePartitionDir(e.log.Dir(), renamed); err != nil {
+	renamed := foundDir{dir: e.dir, partitionDir: dirName(tp, m.opts.NewID(), layout.Deleted), tp: tp,
+		state: layout.Deleted}
+	if err := m.renamePartitionDir(e.log.Dir(), renamed.path()); err != nil {
 		m.fail(e.dir, err)
 		return &OfflineError{Dir: e.dir.path, Cause: err}
 	}
-	e.log.SetDir(renamed)
-	m.keepDeleted(e.dir, tp, renamed)
+	e.log.SetDir(renamed.path())
+	m.keepDeleted(renamed, 0)
 	return nil
 }

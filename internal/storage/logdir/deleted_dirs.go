@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,6 +15,7 @@ import (
 	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/vfs"
 )
 
@@ -59,21 +61,30 @@ func (f *keptDir) removeFiles(fsys vfs.FS) error {
 	return removePartitionDir(fsys, f.path)
 }
 
-// keepDeleted removes the directory of a deleted partition after tidemark.deleted.topics.keep.ms, or as soon as its
-// disk runs out of space. Until then, "tidemark log undelete" can restore it.
-func (m *Manager) keepDeleted(d *directory, tp kafka.TopicPartition, partitionDir string) {
+// keepDeleted removes a -delete directory when its time is up, or as soon as its disk runs out of space. Until then,
+// "tidemark log undelete" can restore it. age is the time since the directory was renamed.
+func (m *Manager) keepDeleted(f foundDir, age time.Duration) {
 	c := m.settings()
 	delay := c.DeleteDelay
-	if c.KeepDeleted != nil {
+	if c.KeepDeleted != nil && !m.topicExists(f) {
 		delay = *c.KeepDeleted
 	}
-	m.removeLater(d, tp, partitionDir, m.removalDelay(d, delay))
+	m.removeLater(f.dir, f.tp, f.path(), m.removalDelay(f.dir, max(delay-max(age, 0), 0)))
+}
+
+// topicExists reports whether a -delete directory is known to be left from a replica that has moved, and not from a
+// deleted topic.
+func (m *Manager) topicExists(f foundDir) bool {
+	id, err := checkpoint.ReadPartitionMetadata(m.opts.FS, filepath.Join(f.path(), checkpoint.PartitionMetadataFile))
+	return err == nil && m.assign(f.tp, id).TopicID == id
 }
 
 // keepFound schedules the removal of the -delete directories found at startup, oldest deletion first.
 func (m *Manager) keepFound(partitionDirs []foundDir) {
 	deletedAt := map[string]time.Time{}
+	now := m.opts.Clock()
 	for _, f := range partitionDirs {
+		deletedAt[f.path()] = now
 		if info, err := m.opts.FS.Stat(f.path()); err == nil {
 			deletedAt[f.path()] = RenamedAt(f.path(), info)
 		}
@@ -82,7 +93,7 @@ func (m *Manager) keepFound(partitionDirs []foundDir) {
 		return deletedAt[a.path()].Compare(deletedAt[b.path()])
 	})
 	for _, f := range partitionDirs {
-		m.keepDeleted(f.dir, f.tp, f.path())
+		m.keepDeleted(f, now.Sub(deletedAt[f.path()]))
 	}
 }
 

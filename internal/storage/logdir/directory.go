@@ -44,6 +44,7 @@ type directory struct {
 	// Manager.mu.
 	checkpointMu  locks.Mutex
 	saved         savedCheckpoints // guarded by checkpointMu
+	syncedLogs    syncedLogs
 	waitingStarts waitingStarts
 	// full is set while some logs are open in memory because the disk is full. A disk that has run out of inodes is full
 	// even if it has free bytes.

@@ -7,48 +7,44 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
-// A log is flushed if it has unflushed records and its last flush was at least flush.ms ago.
-func TestFlushByTime(t *testing.T) {
-	now := testNow
-	o := testOptions(vfs.NewMem(), &byHand{}, "/d")
-	o.Clock = func() time.Time { return now }
-	o.Metrics = new(commitlog.Metrics)
-	s := openManager(t, o)
-	logs := map[string]*commitlog.Log{}
-	for topic, ms := range map[string]int64{"second": 1000, "minute": 60_000, "never": math.MaxInt64} {
-		c := commitlog.DefaultConfig()
+func TestAppendStartsTheTimerOfFlushMs(t *testing.T) {
+	timers := &byDelay{tasks: map[time.Duration][]func(){}}
+	s := openManager(t, testOptions(vfs.NewMem(), timers, "/d"))
+	c := commitlog.DefaultConfig()
+	log := must.Value(s.Create(kafka.TopicPartition{Topic: "t"}, kafka.UUID{1}, c))
+	configure := func(ms int64) {
 		c.FlushMs = ms
-		log, err := s.Create(kafka.TopicPartition{Topic: topic}, kafka.UUID{1}, c)
-		if err != nil {
-			t.Fatal(err)
-		}
-		logs[topic] = log
-		appendOne(t, log, "v")
+		log.UpdateConfig(c)
 	}
-	for _, step := range []struct {
-		after time.Duration
-		want  map[string]int64 // recovery points
-	}{
-		{999 * time.Millisecond, map[string]int64{}},
-		{time.Millisecond, map[string]int64{"second": 1}},
-		{time.Minute, map[string]int64{"second": 1, "minute": 1}},
-		{24 * 365 * time.Hour, map[string]int64{"second": 1, "minute": 1}},
-	} {
-		now = now.Add(step.after)
-		s.flushDue()
-		for topic, log := range logs {
-			if got := log.RecoveryPoint(); got != step.want[topic] {
-				t.Errorf("%v later: recovery point of %s is %d, want %d", step.after, topic, got, step.want[topic])
-			}
+	want := func(when string, delay time.Duration, pending int, recoveryPoint int64) {
+		t.Helper()
+		if got := len(timers.tasks[delay]); got != pending {
+			t.Errorf("%s: %d timers of %v, want %d", when, got, delay, pending)
+		}
+		timers.run(delay)
+		if got := log.RecoveryPoint(); got != recoveryPoint {
+			t.Errorf("%s: the recovery point is %d, want %d", when, got, recoveryPoint)
 		}
 	}
-	if n := o.Metrics.Flushes.Load(); n != 2 {
-		t.Errorf("%d flushes, want one for each log that had something to flush", n)
-	}
-	if err := s.Close(-1); err != nil {
-		t.Fatal(err)
-	}
+	configure(3000)
+	want("without records", 3*time.Second, 0, 0)
+	appendOne(t, log, "v")
+	appendOne(t, log, "v")
+	want("after two appends", 3*time.Second, 1, 2)
+	want("after the flush", 3*time.Second, 0, 2)
+
+	configure(3_600_000)
+	appendOne(t, log, "v")
+	configure(3000)
+	want("after flush.ms was lowered", 3*time.Second, 1, 3)
+	want("when the old timer ends", time.Hour, 1, 3)
+
+	configure(math.MaxInt64)
+	appendOne(t, log, "v")
+	want("without flush.ms", 3*time.Second, 0, 3)
+	must.Succeed(t, s.Close(-1))
 }

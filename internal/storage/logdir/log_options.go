@@ -26,6 +26,7 @@ func (m *Manager) logOptions(f foundDir, whole vfs.Whole, a Assignment) commitlo
 		Files: m.opts.Files, Pages: m.opts.Pages, Replicated: m.opts.Replicated, Sole: a.Sole || !a.Assigned,
 		Background:             m.opts.Scheduler.Background,
 		After:                  func(delay time.Duration, task func()) { m.scheduleIO(m.removalDelay(d, delay), task) },
+		Timer:                  m.scheduleIO,
 		Failed:                 func(err error) { m.fail(d, err) },
 		Save:                   func() { m.saveOffsets(d) },
 		Tier:                   m.opts.Tier,
@@ -46,6 +47,7 @@ func (m *Manager) logOptions(f foundDir, whole vfs.Whole, a Assignment) commitlo
 	}
 	if f.state == layout.Live {
 		o.FirstAtShutdown = d.localStarts.Of(tp)
+		o.AppendsSynced = d.syncedLogs.all()[tp]
 	}
 	ownsEntries := f.state == layout.Live || f.state == layout.Future && a.Assigned
 	if !ownsEntries {

@@ -29,10 +29,6 @@ func (m *Manager) schedule() {
 		return
 	}
 	every(first, c.RetentionCheckInterval, m.retain)
-	if c.FlushSchedulerInterval == never {
-		m.opts.Scheduler.After(first, m.flushDue) // Kafka runs the task once even if the interval is infinite
-	}
-	every(first, c.FlushSchedulerInterval, m.flushDue)
 	every(first, c.RecoveryPointInterval, func() { m.eachOnline(m.advanceRecoveryPoints) })
 	every(first, c.StartOffsetInterval, func() { m.eachOnline(m.checkpointStartOffsets) })
 	// Kafka waits a whole interval before the first run (ReplicaManager, UnifiedLog).
@@ -88,18 +84,6 @@ func (m *Manager) retain() {
 		}
 	})
 	m.cleaner.ApplyRetention(context.Background())
-}
-
-// flushDue flushes the logs whose flush.ms has passed.
-func (m *Manager) flushDue() {
-	now := m.opts.Clock()
-	m.eachLog(func(tp kafka.TopicPartition, log *commitlog.Log) {
-		due := time.Duration(min(log.Config().FlushMs, int64(never/time.Millisecond))) * time.Millisecond
-		if log.UnflushedMessages() == 0 || now.Sub(log.LastFlush()) < due {
-			return
-		}
-		m.flushLog(tp, log)
-	})
 }
 
 // flushLog only logs an error, because a log that fails takes its directory offline itself.

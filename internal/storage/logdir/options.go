@@ -40,6 +40,10 @@ type Options struct {
 	// GroupCommit makes the caller responsible for flush.messages; see commitlog.Options.FlushSlots.
 	GroupCommit bool
 
+	// LastBrokerEpoch, if not nil, returns the epoch of the broker's last registration before this run, or -1. Load uses it
+	// to find out whether that run synced its appends; see [Manager.RecordSyncedLogs].
+	LastBrokerEpoch func() int64
+
 	// AcceptLost allows creating empty logs for existing partitions that no online directory holds; see
 	// NewPartition.Known.
 	AcceptLost bool

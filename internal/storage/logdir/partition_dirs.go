@@ -68,7 +68,7 @@ func (m *Manager) prepareLoad() ([]foundDir, error) {
 		if m.failed(d) {
 			continue
 		}
-		err := d.readCheckpoints(m.opts.Logger)
+		err := m.readCheckpoints(d)
 		if err == nil {
 			err = m.correctCheckpoints(d, partitionDirs)
 		}

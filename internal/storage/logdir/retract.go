@@ -51,6 +51,9 @@ func (m *Manager) checkpointFiles(d *directory) []checkpointFile {
 func (m *Manager) retractFor(d *directory, tp kafka.TopicPartition, log *commitlog.Log) error {
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
+	if err := m.retractSynced(d, tp, log); err != nil {
+		return err
+	}
 	for _, f := range m.checkpointFiles(d) {
 		offset, found, err := f.entry(tp)
 		if err != nil {

@@ -87,7 +87,7 @@ func (m *Manager) stayOffline(d *directory, cause error) {
 // loadReturned opens the logs of a reopened directory and brings it online.
 func (m *Manager) loadReturned(old, d *directory) error {
 	m.abandon(old)
-	if err := d.readCheckpoints(m.opts.Logger); err != nil {
+	if err := m.readCheckpoints(d); err != nil {
 		return fmt.Errorf("read checkpoints: %w", err)
 	}
 	partitionDirs, err := m.listDirectory(d)

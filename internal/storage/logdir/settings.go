@@ -12,13 +12,12 @@ type Settings struct {
 	RecoveryThreadsPerDataDir    int           // num.recovery.threads.per.data.dir
 	InitialTaskDelay             time.Duration // log.initial.task.delay.ms
 	RetentionCheckInterval       time.Duration // log.retention.check.interval.ms
-	FlushSchedulerInterval       time.Duration // log.flush.scheduler.interval.ms
 	RecoveryPointInterval        time.Duration // log.flush.offset.checkpoint.interval.ms
 	StartOffsetInterval          time.Duration // log.flush.start.offset.checkpoint.interval.ms
 	ProducerIDExpirationMs       int64         // producer.id.expiration.ms
 	ProducerIDExpirationInterval time.Duration // producer.id.expiration.check.interval.ms
 	VerifyTransactions           bool          // transaction.partition.verification.enable
-	DeleteDelay                  time.Duration // log.segment.delete.delay.ms, also for deleted partitions
+	DeleteDelay                  time.Duration // log.segment.delete.delay.ms, also for replicas that have moved
 	ScrubInterval                time.Duration // tidemark.scrub.interval.ms; 0 disables checksum scrubbing
 	ScrubBytesPerSecond          int64         // tidemark.scrub.bytes.per.second
 	KeyIndexBytesPerSecond       int64         // tidemark.key.index.bytes.per.second
@@ -36,7 +35,6 @@ func DefaultSettings() Settings {
 		RecoveryThreadsPerDataDir:    2,
 		InitialTaskDelay:             30 * time.Second,
 		RetentionCheckInterval:       5 * time.Minute,
-		FlushSchedulerInterval:       1<<63 - 1,
 		RecoveryPointInterval:        time.Minute,
 		StartOffsetInterval:          time.Minute,
 		ProducerIDExpirationMs:       86_400_000,
@@ -53,12 +51,13 @@ func DefaultSettings() Settings {
 
 // DynamicSettings holds the settings that can change while the broker runs.
 type DynamicSettings struct {
-	RecoveryThreadsPerDataDir int           // num.recovery.threads.per.data.dir
-	ProducerIDExpirationMs    int64         // producer.id.expiration.ms
-	VerifyTransactions        bool          // transaction.partition.verification.enable
-	DeleteDelay               time.Duration // log.segment.delete.delay.ms
-	Cordoned                  []string      // cordoned.log.dirs, used for new partitions only as a last resort
-	MoveBytesPerSecond        int64         // replica.alter.log.dirs.io.max.bytes.per.second
+	RecoveryThreadsPerDataDir int            // num.recovery.threads.per.data.dir
+	ProducerIDExpirationMs    int64          // producer.id.expiration.ms
+	VerifyTransactions        bool           // transaction.partition.verification.enable
+	DeleteDelay               time.Duration  // log.segment.delete.delay.ms
+	KeepDeleted               *time.Duration // see Settings
+	Cordoned                  []string       // cordoned.log.dirs, used for new partitions only as a last resort
+	MoveBytesPerSecond        int64          // replica.alter.log.dirs.io.max.bytes.per.second
 }
 
 // Configure applies the settings to existing and future logs.
@@ -68,6 +67,7 @@ func (m *Manager) Configure(d DynamicSettings) {
 	same := c.ProducerIDExpirationMs == d.ProducerIDExpirationMs && c.VerifyTransactions == d.VerifyTransactions
 	c.RecoveryThreadsPerDataDir = d.RecoveryThreadsPerDataDir
 	c.DeleteDelay = d.DeleteDelay
+	c.KeepDeleted = d.KeepDeleted
 	c.ProducerIDExpirationMs = d.ProducerIDExpirationMs
 	c.VerifyTransactions = d.VerifyTransactions
 	c.MoveBytesPerSecond = d.MoveBytesPerSecond

@@ -313,9 +313,10 @@ func TestMissingPartitionsAreFound(t *testing.T) {
 	}
 }
 
-// A -delete directory that survives a kill gets the same delay as a newly deleted partition.
+// A -delete directory that survives a kill gets what is left of the delay.
 func TestDeletedDirsWaitForTheSetDelay(t *testing.T) {
 	fsys := vfs.NewMem()
+	fsys.SetClock(func() time.Time { return testNow.Add(-345) })
 	if err := fsys.MkdirAll("/one/a-0"+unique+"-delete", 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -331,8 +332,8 @@ func TestDeletedDirsWaitForTheSetDelay(t *testing.T) {
 	if err := s.Delete(partitionB); err != nil {
 		t.Fatal(err)
 	}
-	if got := hand.of(12345); got != 2 {
-		t.Errorf("%d folders wait for the delay, want 2: %v", got, hand.asked)
+	if hand.of(12345) != 1 || hand.of(12000) != 1 {
+		t.Errorf("the delays are %v", hand.asked)
 	}
 }
 

@@ -21,10 +21,7 @@
         "process.roles" "broker,controller" "controller.quorum.voters" (join "," $voters)
         "listeners" (join "," $listeners) "listener.security.protocol.map" (join "," $protocols)
         "controller.listener.names" "CONTROLLER" "inter.broker.listener.name" "CLIENT" -}}
-  {{- $defaults := dict "tidemark.deleted.topics.keep.ms" 21600000 -}}
-  {{- if gt (int $v.nodes) 1 -}}
-    {{- $_ := merge $defaults (dict "default.replication.factor" 3 "min.insync.replicas" 2) -}}
-  {{- end -}}
+  {{- $defaults := dict -}}
   {{- if $v.tls.secret -}}
     {{- $_ := merge $fixed (dict "ssl.keystore.type" "PEM" "ssl.keystore.location" "/run/tidemark/keystore.pem"
           "ssl.truststore.type" "PEM" "ssl.truststore.location" "/etc/tidemark/tls/ca.crt") -}}

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -18,7 +17,7 @@ import (
 )
 
 // TestFlushSettings sets each config that has records flushed, for topics and for the broker, at the start and while it
-// runs, and compares up to where the logs of both sides are durable.
+// runs, and compares up to where the logs of both sides are durable. Kafka ignores flush.ms without its scheduler.
 func TestFlushSettings(t *testing.T) {
 	topics := map[string][]string{ // each gets 4 records, then 3, then 1
 		"default":  nil,
@@ -32,14 +31,12 @@ func TestFlushSettings(t *testing.T) {
 		settings []string
 		want     [3]string // in the order of the names: default, hour, message, messages, ms
 	}{
-		{"nobody looks", []string{"log.flush.interval.ms", "1"}, [3]string{"0 0 4 3 0", "7 7 7 6 7", "7 7 8 6 7"}},
 		{"looks every 100 ms", []string{"log.flush.scheduler.interval.ms", "100"},
 			[3]string{"4 0 4 4 4", "7 7 7 7 7", "8 7 8 8 8"}},
 	} {
 		test := func(t *testing.T, p *pair.Pair) {
 			w := newWireTest(t, p, append(c.settings, "log.initial.task.delay.ms", "100",
 				"log.flush.offset.checkpoint.interval.ms", "100", "log.retention.ms", "-1")...)
-			time.Sleep(200 * time.Millisecond) // the first check for logs to flush runs after the initial delay in any case
 			w.create(t, "witness", 1, "flush.messages", "1")
 			w.create(t, "probe", 1)
 			for topic, configs := range byKey(topics) {

@@ -40,8 +40,11 @@ var commonSettings = map[string]string{
 	"listener.security.protocol.map": "CONTROLLER:PLAINTEXT,BROKER:PLAINTEXT,CLIENT:PLAINTEXT",
 }
 
-// smallSettings save memory and processor time, and leave preferred leader elections to the tests.
+// smallSettings save memory and processor time, and leave preferred leader elections to the tests. They also give
+// Tidemark Kafka's defaults for replication, so that a scenario runs in the same way on both.
 var smallSettings = map[string]string{
+	"default.replication.factor":                   "1",
+	"min.insync.replicas":                          "1",
 	"auto.leader.rebalance.enable":                 "false",
 	"offsets.topic.num.partitions":                 "3",
 	"transaction.state.log.num.partitions":         "3",

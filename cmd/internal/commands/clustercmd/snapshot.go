@@ -22,7 +22,6 @@ const (
 	tieredTopicKey   = "remote.storage.enable"
 	tieredStorageKey = "remote.log.storage.system.enable"
 	deleteDelayKey   = "log.segment.delete.delay.ms"
-	keepDeletedKey   = "tidemark.deleted.topics.keep.ms"
 )
 
 // broker is a registered broker. Of one that is down, only the id, rack and address are known.
@@ -89,7 +88,7 @@ const kafka39Fetch = 17
 func (r *runner) readBroker(ctx context.Context, b *broker) (err error) {
 	if r.access >= readConfigs {
 		b.configs, err = r.brokerConfigs(ctx, b.ID, b.ID, leaderSide.rateKey(), followerSide.rateKey(),
-			cordonKey, tieredStorageKey, deleteDelayKey, keepDeletedKey, config.MembershipKey)
+			cordonKey, tieredStorageKey, deleteDelayKey, config.MembershipKey)
 		if err != nil {
 			return err
 		}

@@ -49,16 +49,12 @@ func (s *snapshot) neighbors(b *broker, d *logDir) []*broker {
 // deleteDelay returns how long a removed replica keeps its space, or an error if that is too long to wait for. It
 // assumes Kafka's default if the config is unknown.
 func (b *broker) deleteDelay() (time.Duration, error) {
-	key := keepDeletedKey
-	if b.configs.value(key) == "" {
-		key = deleteDelayKey
-	}
-	ms, err := strconv.ParseInt(b.configs.value(key), 10, 64)
+	ms, err := strconv.ParseInt(b.configs.value(deleteDelayKey), 10, 64)
 	if err != nil {
 		ms = time.Minute.Milliseconds()
 	}
 	if ms > maxDeleteDelay.Milliseconds() {
-		return 0, fmt.Errorf("broker %d has %s=%d", b.ID, key, ms)
+		return 0, fmt.Errorf("broker %d has %s=%d", b.ID, deleteDelayKey, ms)
 	}
 	return time.Duration(ms) * time.Millisecond, nil
 }

@@ -221,8 +221,8 @@ func TestMoveThatCannotBeCanceledKeepsItsSpace(t *testing.T) {
 func TestDeleteDelay(t *testing.T) {
 	for want, c := range map[time.Duration]configs{
 		time.Minute: nil,
-		time.Second: {deleteDelayKey: {Value: new("1000")}, keepDeletedKey: {}},
-		0:           {deleteDelayKey: {Value: new("1000")}, keepDeletedKey: {Value: new("9223372036854775807")}},
+		time.Second: {deleteDelayKey: {Value: new("1000")}},
+		0:           {deleteDelayKey: {Value: new("9223372036854775807")}},
 	} {
 		if got, err := (&broker{configs: c}).deleteDelay(); got != want || (err != nil) != (want == 0) {
 			t.Errorf("got %v and %v, want %v", got, err, want)

@@ -13,8 +13,8 @@ const undeleteHelp = `Undelete restores deleted topics with their records, ids, 
 Without --apply, it lists them and prints what it would do.
 
 ON A SINGLE NODE, STOP THE BROKER FIRST. A running broker removes a deleted topic's files
-after 60 seconds (Kafka: log.segment.delete.delay.ms, Tidemark:
-tidemark.deleted.topics.keep.ms).
+after six hours (tidemark.deleted.topics.keep.ms), and Kafka after 60 seconds
+(log.segment.delete.delay.ms).
 
 Specify all of the node's log directories. Directories named *-stray are restored too. If the
 command is interrupted, run it again before you start the broker.

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"strconv"
 
 	"tidemark/internal/kafka/metadata"
@@ -53,10 +54,9 @@ func (c Activate) decide(d *decider) (any, error) {
 		d.add(0, &metadata.BeginTransactionRecord{Name: new("Bootstrap records")})
 	}
 	d.records = append(d.records, c.Bootstrap...)
-	if elrLevel > 0 { // ELR needs a cluster-wide min.insync.replicas; see checkMinISR
-		d.add(0, &metadata.ConfigRecord{
-			ResourceType: metadata.ResourceBroker, Name: minISRKey, Value: new(strconv.Itoa(int(d.MinInsyncReplicas))),
-		})
+	// ELR needs a cluster-wide min.insync.replicas (see checkMinISR), and so does a value that no node's file has.
+	if minISR := cmp.Or(d.InitialMinISR, d.MinInsyncReplicas); elrLevel > 0 || minISR != d.MinInsyncReplicas {
+		d.add(0, configRecord(metadata.ClusterConfigs, minISRKey, new(strconv.Itoa(int(minISR)))))
 	}
 	if metadata.SupportsTransactions(level) {
 		d.add(0, &metadata.EndTransactionRecord{})

@@ -11,6 +11,8 @@ type Options struct {
 	NodeID                   int32
 	DefaultPartitions        int32                   // num.partitions
 	DefaultReplicationFactor int16                   // default.replication.factor
+	FollowsOffsetsTopic      bool                    // default.replication.factor is not set; see config.ReplicationDefaults
+	InitialMinISR            int32                   // min.insync.replicas of a new cluster; 0 means MinInsyncReplicas
 	MinInsyncReplicas        int32                   // static min.insync.replicas
 	UncleanLeaderElection    bool                    // static unclean.leader.election.enable
 	NoUncleanRecovery        bool                    // tidemark.unclean.recovery.enable=false
@@ -36,6 +38,7 @@ func NodeOptions(clusterID string, static *config.Node, current func() *config.N
 	return Options{
 		ClusterID: clusterID, NodeID: b.NodeID,
 		DefaultPartitions: b.NumPartitions, DefaultReplicationFactor: int16(b.DefaultReplicationFactor),
+		FollowsOffsetsTopic: static.FollowsOffsetsTopic(), InitialMinISR: static.InitialMinISR(),
 		MinInsyncReplicas: topic.MinInsyncReplicas, UncleanLeaderElection: topic.UncleanLeaderElectionEnable,
 		NoUncleanRecovery: !static.UncleanRecovery(),
 		RecoveryTimeoutMs: static.UncleanRecoveryTimeoutMs(),

@@ -3,6 +3,7 @@ package controller
 import (
 	"slices"
 
+	"tidemark/internal/config"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 )
@@ -144,14 +145,29 @@ func (d *decider) newPartitions(t NewTopic) ([]*metadata.Partition, error) {
 		partitions = d.DefaultPartitions
 	}
 	if factor == -1 {
-		factor = d.DefaultReplicationFactor
+		factor = d.defaultReplicationFactor()
 	}
 	placed, err := d.place(int(partitions), int(factor))
-	if err != nil {
-		return nil, reject(ErrInvalidReplicationFactor,
-			"Unable to replicate the partition %d time(s): %s", factor, err.Error())
+	if err == nil {
+		return placed, nil
 	}
-	return placed, nil
+	reason := err.Error()
+	if t.ReplicationFactor == -1 && d.FollowsOffsetsTopic && factor > 1 {
+		reason += " Start more brokers, request a lower replication factor, or set " + config.ReplicationFactorKey +
+			" on the controllers."
+	}
+	return nil, reject(ErrInvalidReplicationFactor, "Unable to replicate the partition %d time(s): %s", factor, reason)
+}
+
+// defaultReplicationFactor prefers the actual replicas of the offsets topic to the config for them, which a dedicated
+// controller may not share with the brokers.
+func (d *decider) defaultReplicationFactor() int16 {
+	offsets := d.Image.Topic(kafka.OffsetsTopic)
+	if !d.FollowsOffsetsTopic || offsets == nil {
+		return d.DefaultReplicationFactor
+	}
+	factor, _ := config.ReplicationDefaults(replicationFactor(offsets))
+	return factor
 }
 
 // assignedPartitions builds a topic's partitions from a manual replica assignment.

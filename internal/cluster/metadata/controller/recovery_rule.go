@@ -14,8 +14,11 @@ type ReplicaLog struct {
 	Epochs        []EpochStart `json:"Epochs"`      // the last leader epochs that have records, oldest first
 	EndOffset     int64        `json:"EndOffset"`
 	HighWatermark int64        `json:"HighWatermark"`
-	// Synced means that the replica has flush.messages=1.
-	Synced bool `json:"Synced"`
+	// PromisesSync means that the replica has flush.messages=1, or had it for its last appends.
+	PromisesSync bool `json:"Synced"`
+	// AppendsSynced means that the log directory has a record that those appends were synced. The config is no evidence,
+	// because it may have been set after a crash.
+	AppendsSynced bool `json:"AppendsSynced,omitempty"`
 	// Survived is sent only by release 0.5.0, and does not affect the election.
 	Survived bool `json:"Survived,omitempty"`
 	// Incomplete means that the replica is known to have lost records.
@@ -131,9 +134,9 @@ func (in recoveryInput) obstacle() string {
 }
 
 // meetsDurability reports whether a log is electable, and as complete as its settings promise after a power loss. A log
-// that is not Synced promises nothing. A Synced one must have been in sync, and must have lost no records.
+// that promises to sync must have been in sync, and must have lost no records. Any other log promises nothing.
 func (in recoveryInput) meetsDurability(l ReplicaLog) bool {
-	return slices.Contains(in.electable, l.Broker) && (!l.Synced || !l.Incomplete && in.wasInSync(l))
+	return slices.Contains(in.electable, l.Broker) && (!l.PromisesSync || !l.Incomplete && in.wasInSync(l))
 }
 
 // hasCommittedRecords reports whether bestLog has every committed record, whatever the missing replicas hold.
@@ -141,14 +144,14 @@ func (in recoveryInput) meetsDurability(l ReplicaLog) bool {
 //  1. A replica in lastInSync received every committed record. The high watermark waits for the ISR, and does not
 //     advance while the ISR is below min.insync.replicas. The ELR and the last known ELR hold only replicas that left
 //     the ISR during that time.
-//  2. If its log is Synced, a crash has removed none of those records.
+//  2. If its appends were synced, a crash has removed none of those records.
 //  3. bestLog is that log, extends it, or diverges from it only above the committed records. So it can fill
 //     its holes from that log.
 //  4. A missing replica that still acts as the leader commits nothing more. It needs another replica in its ISR, but
 //     those that have reported no longer fetch from it, and fewer than min.insync.replicas are left.
 //
-// Step 2 fails for a restored disk snapshot, or if flush.messages was lowered after the crash. To limit that risk, the
-// log must reach every reported high watermark, and enough intact replicas must report to accept writes again.
+// Step 2 fails for a restored disk snapshot. To limit that risk, the log must reach every reported high watermark, and
+// enough intact replicas must report to accept writes again.
 func (in recoveryInput) hasCommittedRecords() bool {
 	intact := 0
 	var committed int64
@@ -160,7 +163,7 @@ func (in recoveryInput) hasCommittedRecords() bool {
 	}
 	return intact >= in.minISR && len(in.awaited)-intact < in.minISR &&
 		slices.ContainsFunc(in.logs, func(l ReplicaLog) bool {
-			return l.Synced && in.meetsDurability(l) && l.EndOffset >= committed
+			return l.AppendsSynced && in.meetsDurability(l) && l.EndOffset >= committed
 		})
 }
 

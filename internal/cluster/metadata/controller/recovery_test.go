@@ -9,15 +9,16 @@ import (
 )
 
 func syncedLog(broker int32, end int64) ReplicaLog {
-	return ReplicaLog{Broker: broker, Epochs: []EpochStart{{4, 0}}, EndOffset: end, Synced: true,
-		StartOffset: new(int64)}
+	return ReplicaLog{Broker: broker, Epochs: []EpochStart{{4, 0}}, EndOffset: end, PromisesSync: true,
+		AppendsSynced: true,
+		StartOffset:   new(int64)}
 }
 
 func TestRecoveryRule(t *testing.T) {
 	type input = recoveryInput
 	third := func(in *input, end int64, incomplete bool) {
 		in.logs = append(in.logs, syncedLog(3, end))
-		in.logs[1].Synced, in.logs[2].Incomplete = false, incomplete
+		in.logs[1].PromisesSync, in.logs[1].AppendsSynced, in.logs[2].Incomplete = false, false, incomplete
 	}
 	onlyLost := func(in *input, end int64) {
 		in.logs, in.electable, in.uncleanAllowed = in.logs[:1], nil, true
@@ -30,29 +31,29 @@ func TestRecoveryRule(t *testing.T) {
 		best    int32
 		elected bool
 	}{
-		"two of three":           {func(*input) {}, 1, true},
-		"just returned":          {func(in *input) { in.timedOut = false }, 1, false},
-		"tie":                    {func(in *input) { in.logs[0].EndOffset = 20 }, 2, true},
-		"not synced":             {func(in *input) { in.logs[1].Synced = false }, 1, false},
-		"not in sync":            {func(in *input) { in.lastInSync = []int32{3} }, 1, false},
-		"min.insync.replicas=1":  {func(in *input) { in.minISR = 1 }, 1, false},
-		"unclean allowed":        {func(in *input) { in.minISR, in.uncleanAllowed = 1, true }, 1, true},
-		"lost records":           {func(in *input) { in.logs[0].Incomplete = true }, 1, false},
-		"old snapshot":           {func(in *input) { in.logs[0].HighWatermark = 25 }, 1, false},
-		"all report":             {func(in *input) { third(in, 40, false) }, 3, true},
-		"new disk":               {func(in *input) { third(in, 0, true) }, 1, true},
-		"longest has a hole":     {func(in *input) { third(in, 40, true) }, 3, true},
-		"hole on release 0.4.0":  {func(in *input) { third(in, 40, true); in.logs[2].StartOffset = nil }, 1, true},
-		"intact wins a tie":      {func(in *input) { third(in, 30, true) }, 1, true},
-		"earlier start wins":     {func(in *input) { third(in, 40, false); startsLater(&in.logs[1]) }, 3, true},
-		"only a lost log":        {func(in *input) { onlyLost(in, 30); in.uncleanAllowed = false }, 1, false},
-		"lost log, unclean":      {func(in *input) { onlyLost(in, 30) }, 1, true},
-		"only an empty disk":     {func(in *input) { onlyLost(in, 0) }, metadata.NoLeader, false},
-		"uncommitted divergence": {laterEpoch, 2, true},
-		"committed divergence":   {func(in *input) { laterEpoch(in); in.logs[0].HighWatermark = 11 }, 1, true},
-		"emptied by retention":   {func(in *input) { in.logs[0].Epochs = nil }, 1, true},
-		"silent last leader":     {func(in *input) { in.electable = in.awaited }, 1, true},
-		"no candidate":           {func(in *input) { in.logs, in.electable = nil, nil }, metadata.NoLeader, false},
+		"two of three":                {func(*input) {}, 1, true},
+		"just returned":               {func(in *input) { in.timedOut = false }, 1, false},
+		"tie":                         {func(in *input) { in.logs[0].EndOffset = 20 }, 2, true},
+		"synced only since the crash": {func(in *input) { in.logs[1].AppendsSynced = false }, 1, false},
+		"not in sync":                 {func(in *input) { in.lastInSync = []int32{3} }, 1, false},
+		"min.insync.replicas=1":       {func(in *input) { in.minISR = 1 }, 1, false},
+		"unclean allowed":             {func(in *input) { in.minISR, in.uncleanAllowed = 1, true }, 1, true},
+		"lost records":                {func(in *input) { in.logs[0].Incomplete = true }, 1, false},
+		"old snapshot":                {func(in *input) { in.logs[0].HighWatermark = 25 }, 1, false},
+		"all report":                  {func(in *input) { third(in, 40, false) }, 3, true},
+		"new disk":                    {func(in *input) { third(in, 0, true) }, 1, true},
+		"longest has a hole":          {func(in *input) { third(in, 40, true) }, 3, true},
+		"hole on release 0.4.0":       {func(in *input) { third(in, 40, true); in.logs[2].StartOffset = nil }, 1, true},
+		"intact wins a tie":           {func(in *input) { third(in, 30, true) }, 1, true},
+		"earlier start wins":          {func(in *input) { third(in, 40, false); startsLater(&in.logs[1]) }, 3, true},
+		"only a lost log":             {func(in *input) { onlyLost(in, 30); in.uncleanAllowed = false }, 1, false},
+		"lost log, unclean":           {func(in *input) { onlyLost(in, 30) }, 1, true},
+		"only an empty disk":          {func(in *input) { onlyLost(in, 0) }, metadata.NoLeader, false},
+		"uncommitted divergence":      {laterEpoch, 2, true},
+		"committed divergence":        {func(in *input) { laterEpoch(in); in.logs[0].HighWatermark = 11 }, 1, true},
+		"emptied by retention":        {func(in *input) { in.logs[0].Epochs = nil }, 1, true},
+		"silent last leader":          {func(in *input) { in.electable = in.awaited }, 1, true},
+		"no candidate":                {func(in *input) { in.logs, in.electable = nil, nil }, metadata.NoLeader, false},
 	} {
 		in := input{logs: []ReplicaLog{syncedLog(1, 30), syncedLog(2, 20)}, awaited: []int32{1, 2, 3},
 			lastInSync: []int32{3, 2}, electable: []int32{1, 2}, minISR: 2, timedOut: true}
@@ -88,7 +89,8 @@ func TestWhichRecoveriesTimeOut(t *testing.T) {
 		for synced, want := range map[bool]int32{false: c.leader, true: c.withFsync} {
 			in := input{logs: []ReplicaLog{syncedLog(1, 30), syncedLog(2, 20)}, awaited: []int32{1, 2, 3},
 				lastInSync: []int32{2, 1}, electable: []int32{1, 2}, minISR: 2, expectsMore: true}
-			in.logs[0].Synced, in.logs[1].Synced = synced, synced
+			in.logs[0].PromisesSync, in.logs[1].PromisesSync = synced, synced
+			in.logs[0].AppendsSynced, in.logs[1].AppendsSynced = synced, synced
 			c.change(&in)
 			before := in.decide()
 			in.timedOut = true

@@ -140,6 +140,7 @@ const (
 	MetaPropertiesFile    = "meta.properties"                  // in a log directory
 	RecoveryPointFile     = "recovery-point-offset-checkpoint" // in a log directory
 	SyncedReplicasFile    = "tidemark.synced-replicas"         // in a log directory of data format 5 or 6
+	SyncedLogsFile        = "tidemark.synced-logs"             // in a log directory
 	LocalStartsFile       = "tidemark.local-starts"            // in a log directory
 	RemoteCheckedFile     = "tidemark.remote-checked"          // in a log directory
 	RehearsalFile         = "tidemark.rehearsal"               // in a log directory

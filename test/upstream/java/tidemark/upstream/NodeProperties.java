@@ -36,6 +36,19 @@ final class NodeProperties {
         return new KafkaConfig(props, false);
     }
 
+    /** Kafka's tests assume Kafka's defaults for flushing, replication and deleted topics. */
+    private static void useKafkasDefaults(Node node, Properties props) {
+        if (node.isSingle()) {
+            props.putIfAbsent("log.flush.scheduler.interval.ms", String.valueOf(Long.MAX_VALUE));
+        } else if (props.getProperty("process.roles", "").contains("controller")) {
+            props.putIfAbsent("default.replication.factor", "1");
+            props.putIfAbsent("min.insync.replicas", "1");
+        }
+        if (!props.containsKey("log.segment.delete.delay.ms")) {
+            props.putIfAbsent("tidemark.deleted.topics.keep.ms", "60000");
+        }
+    }
+
     /** Returns the content of a node's config file. */
     static Properties forProcess(Node node) throws IOException {
         Properties props = new Properties();
@@ -51,6 +64,7 @@ final class NodeProperties {
         props.put("tidemark.admin.listener", node.servesMetrics() ? "127.0.0.1:" + Node.ADMIN_PORT : "");
         props.put("tidemark.api.versions", "kafka");
         props.put("tidemark.oauth.unsecured", "true");
+        useKafkasDefaults(node, props);
         if (node.isCombined() && !node.isSingle()) {
             props.put("tidemark.controller.open", "true");
         }

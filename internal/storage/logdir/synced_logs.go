@@ -1,0 +1,143 @@
+package logdir
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"sync/atomic"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/vfs"
+)
+
+// syncedLogs lists the logs of a directory whose appends were synced before they were acknowledged, as flush.messages=1
+// requires. After a crash, recovery and elections rely on this list, because the config may have changed since.
+//
+// A log may be added at any time, but must be removed before its first append with another config. Kafka and older
+// releases do not maintain the file. They register the broker before they append, however, so the file is valid only if
+// it has the broker epoch of the last registration.
+//
+// The writers hold directory.checkpointMu.
+type syncedLogs struct {
+	fs          vfs.FS
+	name        string
+	brokerEpoch int64
+	unsure      bool // a write has failed, so the file may list more or fewer logs
+	// partitions is copy-on-write, so that an election does not wait for the disk. It includes all that the file may list.
+	partitions atomic.Pointer[partitionSet]
+}
+
+type partitionSet map[kafka.TopicPartition]bool
+
+// syncedLogsFile is the content of layout.SyncedLogsFile.
+type syncedLogsFile struct {
+	BrokerEpoch int64              `json:"brokerEpoch"`
+	Topics      map[string][]int32 `json:"topics"`
+}
+
+// read loads the list that the last run has left. A file that is unusable, or from another run, lists no logs.
+func (s *syncedLogs) read(d *directory, lastBrokerEpoch func() int64) {
+	s.fs = d.fs
+	s.name = d.file(layout.SyncedLogsFile)
+	if lastBrokerEpoch == nil {
+		return
+	}
+	s.brokerEpoch = lastBrokerEpoch()
+	var file syncedLogsFile
+	text, err := vfs.ReadFile(s.fs, s.name)
+	if err != nil || json.Unmarshal(text, &file) != nil || file.BrokerEpoch != s.brokerEpoch {
+		return
+	}
+	partitions := partitionSet{}
+	for topic, ids := range file.Topics {
+		for _, id := range ids {
+			partitions[kafka.TopicPartition{Topic: topic, Partition: id}] = true
+		}
+	}
+	s.partitions.Store(&partitions)
+}
+
+func (s *syncedLogs) all() partitionSet {
+	if partitions := s.partitions.Load(); partitions != nil {
+		return *partitions
+	}
+	return nil
+}
+
+// write replaces the list, unless it is up to date. A directory whose logs never sync gets no file.
+func (s *syncedLogs) write(brokerEpoch int64, partitions partitionSet) error {
+	if !s.unsure && maps.Equal(partitions, s.all()) && (brokerEpoch == s.brokerEpoch || len(partitions) == 0) {
+		return nil
+	}
+	file := syncedLogsFile{BrokerEpoch: brokerEpoch, Topics: map[string][]int32{}}
+	for tp := range partitions {
+		file.Topics[tp.Topic] = append(file.Topics[tp.Topic], tp.Partition)
+	}
+	for _, ids := range file.Topics {
+		slices.Sort(ids)
+	}
+	text, err := json.Marshal(file)
+	if err == nil {
+		err = vfs.WriteFileAtomic(s.fs, s.name, text)
+	}
+	if err != nil {
+		maps.Copy(partitions, s.all())
+	}
+	s.brokerEpoch = brokerEpoch
+	s.unsure = err != nil
+	s.partitions.Store(&partitions)
+	return err
+}
+
+func syncsEachAppend(log *commitlog.Log) bool { return log.Config().FlushMessages == 1 }
+
+// RecordSyncedLogs brings each directory's list of synced logs up to date. brokerEpoch is that of the current run.
+//
+// A log is added only if inSync reports that it has all committed records. Otherwise it may have lost some in a crash
+// before the config was set, and would then look complete in an election.
+func (m *Manager) RecordSyncedLogs(brokerEpoch int64, inSync func(kafka.TopicPartition) bool) {
+	m.eachOnline(func(d *directory) error {
+		flushed := map[*commitlog.Log]bool{}
+		for tp, log := range m.onlineLogs(d) {
+			// The flush covers the records from before the config was set. If it fails, the directory goes offline.
+			if syncsEachAppend(log) && !d.syncedLogs.all()[tp] && inSync(tp) && log.FlushIfDue() == nil {
+				flushed[log] = true
+			}
+		}
+		d.checkpointMu.Lock()
+		defer d.checkpointMu.Unlock()
+		partitions := partitionSet{}
+		for tp, log := range m.onlineLogs(d) {
+			if d.syncedLogs.all()[tp] || flushed[log] && syncsEachAppend(log) {
+				partitions[tp] = true
+			}
+		}
+		return d.syncedLogs.write(brokerEpoch, partitions)
+	})
+}
+
+// retractSynced removes a partition from the list if its next append will not be synced, or if log is nil because a new
+// log will replace it. One write also removes all others to which that applies. The caller holds d.checkpointMu.
+func (m *Manager) retractSynced(d *directory, tp kafka.TopicPartition, log *commitlog.Log) error {
+	listed := d.syncedLogs.all()
+	if !listed[tp] || log != nil && syncsEachAppend(log) {
+		return nil
+	}
+	partitions := partitionSet{}
+	for other, otherLog := range m.onlineLogs(d) {
+		if listed[other] && other != tp && syncsEachAppend(otherLog) {
+			partitions[other] = true
+		}
+	}
+	return d.syncedLogs.write(d.syncedLogs.brokerEpoch, partitions)
+}
+
+// AppendsSynced reports whether a crash cannot have removed acknowledged records from a partition's log.
+func (m *Manager) AppendsSynced(tp kafka.TopicPartition) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	held := m.logs[tp]
+	return held != nil && held.dir.syncedLogs.all()[tp]
+}
