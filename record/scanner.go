@@ -18,6 +18,9 @@ const (
 	// A scan that has read longScanBytes is no lookup from an index entry, and is likely to continue.
 	longScanBytes = 16 << 10
 
+	// maxIdleScanBytes is the largest buffer that Close keeps. The read-ahead alone never needs more.
+	maxIdleScanBytes = 2 * maxReadAhead
+
 	// DefaultMaxBatch is the default for Scanner.MaxBatchBytes.
 	DefaultMaxBatch = 1 << 30
 )
@@ -141,6 +144,39 @@ func (s *Scanner) Batch() ([]byte, error) {
 		return nil, s.truncatedAt(s.pos + int64(len(p)))
 	}
 	return p[:n:n], nil
+}
+
+// Reserve waits until m has memory for the current entry, so that the caller can load it with [Scanner.Batch]. The
+// release invalidates the loaded bytes. Until then, the caller must not reserve more from m. If it also decompresses,
+// [IterOptions.Memory] must be another budget.
+//
+// An entry of up to 64 KiB fits into the read-ahead and takes nothing from m. m may be nil.
+func (s *Scanner) Reserve(m Memory) (release func()) {
+	n := int64(s.header.SizeBytes)
+	if m == nil || n <= maxReadAhead {
+		return func() {}
+	}
+	size := pooledSize(n)
+	m.Acquire(size)
+	own := s.buf
+	var lent *buffer
+	if n <= maxPooledBytes { // a larger length may be corrupt, so fill grows the buffer in steps
+		lent = newBuffer(n)
+		s.buf = append(lent.b[:0], own...)
+	}
+	return func() {
+		s.buf = own[:0]
+		lent.free()
+		m.Release(size)
+	}
+}
+
+// Close forgets the file, and frees the buffer if a large entry has grown it. Call it before keeping an idle Scanner.
+func (s *Scanner) Close() {
+	s.Reset(nil, 0, 0)
+	if cap(s.buf) > maxIdleScanBytes {
+		s.buf = nil
+	}
 }
 
 // truncatedAt returns the error for a file that ends inside the current entry.

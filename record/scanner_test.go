@@ -262,3 +262,22 @@ func FuzzScanner(f *testing.F) {
 		}
 	})
 }
+
+func TestIdleScannerKeepsNoLargeBuffer(t *testing.T) {
+	for size, kept := range map[int]bool{60 << 10: true, 1 << 20: false} {
+		b := NewBuilder(DefaultBuilderOptions())
+		if err := b.Append(0, nil, make([]byte, size), nil); err != nil {
+			t.Fatal(err)
+		}
+		data := b.Bytes()
+		s := NewScanner(bytes.NewReader(data), 0, int64(len(data)))
+		s.Next()
+		if _, err := s.Batch(); err != nil {
+			t.Fatal(err)
+		}
+		s.Close()
+		if (cap(s.buf) > 0) != kept {
+			t.Errorf("after a record of %d bytes, the buffer has %d", size, cap(s.buf))
+		}
+	}
+}

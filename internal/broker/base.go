@@ -75,7 +75,8 @@ type baseNode struct {
 
 	files         *filecache.Cache
 	pages         *index.Cache
-	decompression *budget.Decompression
+	decompression *budget.Pool
+	storedBatches *budget.Pool
 	logMetrics    commitlog.Metrics
 
 	metadataRepairs atomic.Int64
@@ -115,6 +116,7 @@ func newBaseNode(p *process, o baseOptions) (*baseNode, error) {
 	b.files = p.fds.OpenFiles(p.opts.FS, int(c.OpenFiles))
 	b.pages = index.NewCache(budget.IndexCacheBytes(c))
 	b.decompression = budget.NewDecompression(c)
+	b.storedBatches = budget.NewStoredBatches(c)
 	b.quotas = quota.NewManager(quota.Options{Clock: time.Now,
 		Windows:         quota.Windows{Num: int(c.QuotaWindows), Size: c.QuotaWindow},
 		MutationWindows: quota.Windows{Num: int(c.ControllerQuotaWindows), Size: c.ControllerQuotaWindow}})

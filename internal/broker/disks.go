@@ -64,7 +64,7 @@ func openDisks(b *baseNode, open func(ownership.Options) (*ownership.Dirs, error
 	storage := logdir.Options{FS: b.opts.FS, Dirs: c.LogDirs, Settings: settings.Directories(c), Replicated: replicated,
 		Clock: b.opts.Clock, Rand: rand.Uint64, NewID: ids.New, Scheduler: b.scheduler,
 		Logger: b.loggers.Logger(loggers.LogDir), Files: b.files, Pages: b.pages, Metrics: &b.logMetrics,
-		Memory: b.decompression, AcceptLost: b.opts.AcceptLostLogs, Tier: b.tiers.ForLogs(),
+		Memory: b.decompression, BatchMemory: b.storedBatches, AcceptLost: b.opts.AcceptLostLogs, Tier: b.tiers.ForLogs(),
 		Offline: d.directoryFailed, Online: d.directoryOnline, Pause: d.pause, GroupCommit: true,
 		LastBrokerEpoch: func() int64 { return d.lastEpoch }}
 	var err error

@@ -25,6 +25,9 @@ const (
 // tlsShare is the divisor of the budget that sizes the TLS write buffers. They are in addition to the budget.
 const tlsShare = 32
 
+// storedBatchShare is the divisor of the budget for [NewStoredBatches], which is also in addition to the budget.
+const storedBatchShare = 4
+
 // IndexCacheBytes returns the size of the index cache.
 func IndexCacheBytes(c *config.Broker) int64 { return c.MemoryBytes / pageShare }
 
@@ -42,10 +45,10 @@ func QueuedBytes(c *config.Broker) int64 {
 	return c.MemoryBytes / requestShare
 }
 
-// Decompression is the memory budget for decompression. It implements record.Memory. A single batch may need more than
-// the whole budget, for a large record or a zstd window. Such batches run one at a time outside the budget, so that
-// they do not block the others.
-type Decompression struct {
+// Pool is the memory for one step of reading batches. It implements record.Memory. A single batch may need more than
+// the whole pool, for a large record or a zstd window. Such batches run one at a time outside the pool, so that they do
+// not block the others.
+type Pool struct {
 	size  int64
 	free  *semaphore.Weighted
 	large await.Mutex  // held by the one batch that needs more than size
@@ -58,19 +61,25 @@ type Decompression struct {
 const collectAbove = 8 << 20
 
 // NewDecompression returns the share of the configured budget that is for decompression.
-func NewDecompression(c *config.Broker) *Decompression {
-	size := c.MemoryBytes / decompressShare
-	return &Decompression{size: size, free: semaphore.NewWeighted(size), most: c.MemoryBytes}
+func NewDecompression(c *config.Broker) *Pool { return newPool(c, decompressShare) }
+
+// NewStoredBatches returns the memory for stored batches that lookups, searches and background jobs load whole. They
+// hold it while they wait for decompression memory, so one pool for both could deadlock.
+func NewStoredBatches(c *config.Broker) *Pool { return newPool(c, storedBatchShare) }
+
+func newPool(c *config.Broker, share int64) *Pool {
+	size := c.MemoryBytes / share
+	return &Pool{size: size, free: semaphore.NewWeighted(size), most: c.MemoryBytes}
 }
 
 // Most returns the size of the largest record that may be assembled in memory.
-func (d *Decompression) Most() int64 { return d.most }
+func (d *Pool) Most() int64 { return d.most }
 
 // AcquiredBytes returns the number of bytes that have been acquired since startup.
-func (d *Decompression) AcquiredBytes() int64 { return d.taken.Load() }
+func (d *Pool) AcquiredBytes() int64 { return d.taken.Load() }
 
 // Acquire waits until n bytes are free and takes them.
-func (d *Decompression) Acquire(n int64) {
+func (d *Pool) Acquire(n int64) {
 	d.taken.Add(n)
 	if n > d.size {
 		d.large.Lock()
@@ -85,7 +94,7 @@ func (d *Decompression) Acquire(n int64) {
 
 // Release frees n bytes. After a very large batch it returns the memory to the system at once; otherwise the garbage
 // collector could keep it while the next such batch allocates as much again.
-func (d *Decompression) Release(n int64) {
+func (d *Pool) Release(n int64) {
 	if n > d.size {
 		if n > collectAbove {
 			debug.FreeOSMemory()

@@ -145,6 +145,7 @@ func (f *edgeFinder) seek(from int64, matches func(record.Header) bool) bool {
 func (f *edgeFinder) decode() (ok bool) {
 	const recordBytes = 16 // charged in addition to the key and the value
 	defer func() { f.positioned = ok }()
+	defer f.batches.Scanner().Reserve(f.log.BatchMemory())()
 	data, err := f.batches.Batch()
 	if err != nil {
 		return false

@@ -30,7 +30,8 @@ type Batch struct {
 	span    Span  // the part that has not been read
 	segment int64 // base offset of the segment that holds the batch
 	scanner *record.Scanner
-	yielded int // bytes yielded so far, up to maxGrownReadBytes; the next read is at least as large
+	memory  record.Memory // see Options.BatchMemory
+	yielded int           // bytes yielded so far, up to maxGrownReadBytes; the next read is at least as large
 }
 
 // The reads of an iteration grow with its progress up to maxGrownReadBytes, because each one searches the indexes.
@@ -40,7 +41,7 @@ const maxGrownReadBytes = 64 << 10
 // ends the iteration. After corruption, the caller may start again at [Reader.AfterCorruption].
 func (r *Reader) Batches(ctx context.Context, s Span) iter.Seq2[*Batch, error] {
 	return func(yield func(*Batch, error) bool) {
-		b := &Batch{span: s, scanner: new(record.Scanner)}
+		b := &Batch{span: s, scanner: new(record.Scanner), memory: r.BatchMemory()}
 		for more := true; more && b.span.From < s.To; {
 			err := ctx.Err()
 			if err == nil {
@@ -95,6 +96,9 @@ func (r *Reader) yieldSlice(b *Batch, yield func(*Batch, error) bool) (more bool
 	return true, nil // if the scanner stopped at a batch, the next read begins with it
 }
 
+// BatchMemory returns [Options.BatchMemory], for callers that load whole batches themselves.
+func (r *Reader) BatchMemory() record.Memory { return r.env.BatchMemory }
+
 // SegmentEnd returns the offset after the segment that covers the given offset.
 func (r *Reader) SegmentEnd(offset int64) int64 {
 	v := r.view.Load()
@@ -121,9 +125,11 @@ func (b *Batch) corruption(reason string) error {
 		Offset: b.BaseOffset, Reason: reason})
 }
 
-// Records verifies the batch and yields those of its records that lie in the span; see [batchlog.Records].
+// Records verifies the batch and yields those of its records that lie in the span; see [batchlog.Records]. The
+// loop holds memory of [Options.BatchMemory], so it must not decode another large batch.
 func (b *Batch) Records(o record.IterOptions) iter.Seq2[*record.Record, error] {
 	return func(yield func(*record.Record, error) bool) {
+		defer b.scanner.Reserve(b.memory)()
 		data, err := b.scanner.Batch()
 		if err == nil {
 			err = b.Verify()

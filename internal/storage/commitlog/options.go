@@ -127,6 +127,8 @@ type Options struct {
 	MaxDecompressedBytes int64
 	// Memory limits the memory for decompression, shared by all logs of a process; nil means no limit.
 	Memory record.Memory
+	// BatchMemory is like Memory, but for stored batches that are loaded whole. It must be another budget.
+	BatchMemory record.Memory
 
 	// TimeStepsMinBytes is the minimum size of a batch whose record timestamps a lookup caches in Pages; 0 means 16 KiB.
 	TimeStepsMinBytes int32

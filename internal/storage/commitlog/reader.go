@@ -58,7 +58,7 @@ func (r *Reader) init(o Options) {
 		Files: o.Files, Pages: o.Pages, Logger: o.Logger, Clock: o.Clock, Metrics: &o.Metrics.Segment,
 		MaxDecompressedBytes: o.MaxDecompressedBytes, Memory: o.Memory, TimeStepsMinBytes: o.TimeStepsMinBytes,
 		Aborted: r.abortedIn, OpenTxns: r.openTxnsBefore, Seal: r.storedSeal, Offline: r.offline,
-		EagerSummaries: !r.offline,
+		EagerSummaries: !r.offline, BatchMemory: o.BatchMemory,
 	}
 	r.env.SetDir(o.Dir)
 	r.tiers.log = r

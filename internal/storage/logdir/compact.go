@@ -11,7 +11,7 @@ import (
 func (m *Manager) newCleaner() *cleaner.Cleaner {
 	return cleaner.New(cleaner.Options{
 		FS: m.opts.FS, Config: m.opts.Settings.Cleaner, Clock: m.opts.Clock, Sleep: m.sleep, Logger: m.opts.Logger,
-		Failed: m.cleanerFailed, Memory: m.opts.Memory,
+		Failed: m.cleanerFailed, Memory: m.opts.Memory, BatchMemory: m.opts.BatchMemory,
 		Logs:      func() []cleaner.Partition { return m.cleanable(false) },
 		Compacted: func() []cleaner.Partition { return m.cleanable(true) },
 	})

@@ -34,6 +34,7 @@ func (m *Manager) logOptions(f foundDir, whole vfs.Whole, a Assignment) commitlo
 		Changed:                func(log *commitlog.Log, found segment.Finding) { m.logChanged(d, log, found) },
 		DeferChecks:            true,
 		Memory:                 m.opts.Memory,
+		BatchMemory:            m.opts.BatchMemory,
 		ProducerIndex:          m.Producers,
 		ProducerIDExpirationMs: settings.ProducerIDExpirationMs,
 		VerifyTransactions:     settings.VerifyTransactions,

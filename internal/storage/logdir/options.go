@@ -14,18 +14,19 @@ import (
 
 // Options configure a [Manager]. FS, Dirs, Clock and NewID are required, and Load also needs Scheduler.
 type Options struct {
-	FS        vfs.FS
-	Dirs      []string // log.dirs, in order
-	Settings  Settings
-	Clock     func() time.Time
-	Rand      func() uint64      // source for segment.jitter.ms; nil disables jitter
-	NewID     func() kafka.UUID  // returns a random id for a log directory or a renamed partition directory
-	Scheduler Scheduler          // runs the periodic work
-	Logger    *slog.Logger       // nil disables logging
-	Files     *filecache.Cache   // limits the open files of all logs
-	Pages     *index.Cache       // index pages of all logs
-	Metrics   *commitlog.Metrics // nil disables metrics
-	Memory    record.Memory      // shared memory limit for decompression; nil for no limit
+	FS          vfs.FS
+	Dirs        []string // log.dirs, in order
+	Settings    Settings
+	Clock       func() time.Time
+	Rand        func() uint64      // source for segment.jitter.ms; nil disables jitter
+	NewID       func() kafka.UUID  // returns a random id for a log directory or a renamed partition directory
+	Scheduler   Scheduler          // runs the periodic work
+	Logger      *slog.Logger       // nil disables logging
+	Files       *filecache.Cache   // limits the open files of all logs
+	Pages       *index.Cache       // index pages of all logs
+	Metrics     *commitlog.Metrics // nil disables metrics
+	Memory      record.Memory      // shared memory limit for decompression; nil for no limit
+	BatchMemory record.Memory      // the same for stored batches that are loaded whole
 
 	// ReadOnly, if not nil, lists the only partition directories to load from each of Dirs. The log directories may belong
 	// to different nodes. Unreadable partition directories are skipped, retention is off, and Close writes no checkpoints.

@@ -17,9 +17,24 @@ func (s *Segment) batches(from, end int64, o scanOptions, fn BatchFunc) error {
 		return err
 	}
 	defer sc.close()
-	load := sc.Batch
+	var release func() // nil unless fn has loaded the batch
+	load := func() ([]byte, error) {
+		if release == nil {
+			release = sc.reserve()
+		}
+		return sc.Batch()
+	}
+	visit := func() error {
+		defer func() {
+			if release != nil {
+				release()
+			}
+			release = nil
+		}()
+		return fn(sc.Header(), load)
+	}
 	for sc.advanceTo(from) {
-		if err := fn(sc.Header(), load); err != nil {
+		if err := visit(); err != nil {
 			return err
 		}
 	}

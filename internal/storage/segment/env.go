@@ -23,6 +23,8 @@ type Env struct {
 	MaxDecompressedBytes int64
 	// Memory, if not nil, limits the memory of all decompressions together.
 	Memory record.Memory
+	// BatchMemory, if not nil, limits the stored batches that are loaded whole. It is acquired before Memory.
+	BatchMemory record.Memory
 	// TimeStepsMinBytes is the size of the smallest batch that gets an in-memory time index ([timeSteps]); 0 means 16 KiB.
 	// For a compressed batch, which costs more to read, an eighth of that size is enough.
 	TimeStepsMinBytes int32

@@ -15,46 +15,83 @@ import (
 // building it decodes the whole batch, while a plain search stops at the match.
 func (s *Segment) searchBatch(sc *scanner, q summary.Query) (TimestampOffset, bool, error) {
 	if !s.env.wantsTimeSteps(sc.Header()) {
+		release, err := s.prepareDecoding(sc)
+		if err != nil {
+			return TimestampOffset{}, false, err
+		}
+		defer release()
 		return s.decodeBatch(sc, q, nil)
 	}
 	slot, err := s.stepsSlot(sc)
 	if err != nil {
 		return TimestampOffset{}, false, err
 	}
-	steps, visited := slot.load()
+	steps, _ := slot.load()
+	if found, ok, known := s.searchSteps(sc, steps, q); known {
+		return found, ok, nil
+	}
+	release, err := s.prepareDecoding(sc)
+	if err != nil {
+		return TimestampOffset{}, false, err
+	}
+	defer release()
+	steps, visited := slot.load() // another lookup may have built them during the wait
+	if found, ok, known := s.searchSteps(sc, steps, q); known {
+		return found, ok, nil
+	}
 	if !visited {
 		slot.storeVisit()
+	}
+	if !visited || steps != nil {
 		return s.decodeBatch(sc, q, nil)
 	}
+	var b stepsBuilder
+	found, ok, err := s.decodeBatch(sc, q, &b)
+	if b.complete {
+		slot.store(&b)
+	}
+	return found, ok, err
+}
+
+// searchSteps is like searchBatch. The result is not known if steps is nil, or if its match is deleted, because the
+// next one may not be a step.
+func (s *Segment) searchSteps(sc *scanner, steps timeSteps, q summary.Query) (found TimestampOffset, ok, known bool) {
 	if steps == nil {
-		var b stepsBuilder
-		found, ok, err := s.decodeBatch(sc, q, &b)
-		if b.complete {
-			slot.store(&b)
-		}
-		return found, ok, err
+		return found, false, false
 	}
 	timestamp, offset, ok := steps.first(q.Earliest)
 	if ok && !q.Matches(offset, timestamp) {
-		return s.decodeBatch(sc, q, nil) // the cached match is deleted, and the next one may not be cached
+		return found, false, false
 	}
 	s.env.Metrics.TimeStepSearches.Add(1)
-	if !ok {
-		return TimestampOffset{}, false, nil
+	if ok {
+		found = sc.found(offset, timestamp)
 	}
-	return sc.found(offset, timestamp), true, nil
+	return found, ok, true
 }
+
+// prepareDecoding fetches the scanner's batch into the cache, and then waits for the memory to load it. In this order,
+// a slow download holds no memory that other lookups need.
+func (s *Segment) prepareDecoding(sc *scanner) (release func(), err error) {
+	if err := s.backend.prefetchBatch(sc.Pos(), sc.End()); err != nil {
+		return nil, err
+	}
+	if err := sc.advise(sc.Pos(), min(sc.End(), sc.Pos()+trustedLengthBytes)); err != nil {
+		return nil, err
+	}
+	if h := sc.Header(); isStreamed(h) && h.SizeBytes > readOnceBytes {
+		return func() {}, nil
+	}
+	return sc.reserve(), nil
+}
+
+// isStreamed reports whether [record.Iterator.ResetTo] reads a batch in pieces.
+func isStreamed(h record.Header) bool { return h.Magic >= 2 && h.Codec() == record.None }
 
 // decodeBatch searches the records of the scanner's batch. A bad batch must not hide the records after it, so only I/O
 // errors are returned. A batch with a wrong checksum is rejected as corrupt, and a batch that cannot be decoded is
 // logged.
 func (s *Segment) decodeBatch(sc *scanner, q summary.Query, steps *stepsBuilder) (TimestampOffset, bool, error) {
-	if err := s.backend.prefetchBatch(sc.Pos(), sc.End()); err != nil {
-		return TimestampOffset{}, false, err
-	}
-	if err := sc.advise(sc.Pos(), min(sc.End(), sc.Pos()+trustedLengthBytes)); err != nil {
-		return TimestampOffset{}, false, err
-	}
 	good, err := s.checksumOK(sc)
 	if err != nil {
 		return TimestampOffset{}, false, err

@@ -47,6 +47,8 @@ func (r *RecordScan) IsControl() bool { return new(r.batches.Header()).IsControl
 // Each calls fn for the records of the current batch, and reports whether it could decode all of them. It verifies the
 // very bytes that it decodes, because the scanner may have read a large batch twice.
 func (r *RecordScan) Each(fn func(*record.Record)) (complete bool, err error) {
+	defer r.batches.reserve()()
+	defer r.records.Close()
 	batch, err := r.batches.Batch()
 	if batchlog.IgnoreCorruption(err) != nil && !errors.Is(err, record.ErrTooLarge) {
 		return false, err
@@ -78,7 +80,6 @@ func (r *RecordScan) Fingerprint() (summary.Fingerprint, error) {
 
 // Close releases the buffers, and the pages that the scan has brought into the page cache.
 func (r *RecordScan) Close() {
-	r.records.Close()
 	r.batches.close()
 	r.cold.Release()
 }

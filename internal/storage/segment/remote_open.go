@@ -23,6 +23,7 @@ func NewRemoteEnv(local *Env) *RemoteEnv {
 	e := &RemoteEnv{env: Env{
 		Files: filecache.New(vfs.NewMem(), 1), Logger: local.Logger.With("remote", true), Clock: local.Clock,
 		Metrics: local.Metrics, MaxDecompressedBytes: local.MaxDecompressedBytes, Memory: local.Memory,
+		BatchMemory: local.BatchMemory,
 	}}
 	e.env.SetDir("")
 	return e

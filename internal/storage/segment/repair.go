@@ -18,14 +18,20 @@ func (s *Segment) EachIntact(fn func(pos int64, batch []byte) error) error {
 	// No checksum covers the base offset of a batch. The option gaps detects one that is too high.
 	sc := s.scan(0, size, scanOptions{checksums: true, gaps: true, noIndex: true, skipCorruption: true})
 	defer sc.close()
-	for sc.next() {
+	visit := func() error {
+		defer sc.reserve()()
 		batch, err := sc.Batch()
 		if err != nil {
 			return err
 		}
 		if !record.ValidCRC(batch) {
 			sc.Reject(batchlog.WrongChecksum)
-		} else if err := fn(sc.Pos(), batch); err != nil {
+			return nil
+		}
+		return fn(sc.Pos(), batch)
+	}
+	for sc.next() {
+		if err := visit(); err != nil {
 			return err
 		}
 	}

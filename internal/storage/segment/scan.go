@@ -13,7 +13,7 @@ import (
 var readers = sync.Pool{New: func() any { return new(batchlog.Reader) }}
 
 func recycle(r *batchlog.Reader) {
-	r.Reset(nil, 0, 0, batchlog.Options{})
+	r.Close()
 	readers.Put(r)
 }
 
@@ -84,6 +84,9 @@ func (sc *scanner) close() {
 	recycle(sc.Reader)
 	sc.Reader = nil
 }
+
+// reserve waits for the memory to load the current batch; see [record.Scanner.Reserve]. Release it before calling next.
+func (sc *scanner) reserve() (release func()) { return sc.Scanner().Reserve(sc.s.env.BatchMemory) }
 
 // next moves to the next good batch and reports whether there is one.
 func (sc *scanner) next() bool {

@@ -102,6 +102,7 @@ func (s *Segment) firstOffset(h record.Header, pos, lowest int64) int64 {
 	if !sc.Next() {
 		return lowest
 	}
+	defer sc.Reserve(s.env.BatchMemory)()
 	entry, err := sc.Batch()
 	if err != nil {
 		return lowest

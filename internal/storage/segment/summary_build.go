@@ -99,6 +99,9 @@ func (s *Segment) addExactly(sum *summary.Summary, sc *scanner) error {
 }
 
 func (s *Segment) smallestOf(sc *scanner) (int64, error) {
+	if !isStreamed(sc.Header()) {
+		defer sc.reserve()()
+	}
 	it := iterators.Get().(*record.Iterator)
 	defer func() { it.Close(); iterators.Put(it) }()
 	if err := it.ResetTo(sc.Scanner(), s.env.decodeOptions()); err != nil {

@@ -64,20 +64,37 @@ func (s *source) moved() bool {
 	return err != nil && s.image().TopicByID(s.log.TopicID) != nil
 }
 
-// read returns the first batch that ends at or after an offset. Its records were delivered, so they are committed,
-// even if this broker no longer leads or its high watermark has not caught up after an election.
-func (s *source) read(ctx context.Context, offset int64) ([]byte, error) {
+// load caches the records of the first batch that ends at or after an offset. Its records were delivered, so they are
+// committed, even if this broker no longer leads or its high watermark has not caught up after an election.
+func (s *source) load(ctx context.Context, offset int64) error {
 	slice, err := s.log.ReadToEnd(offset, 1)
 	switch {
 	case errors.Is(err, commitlog.ErrRemote):
-		return s.readRemote(ctx, offset)
+		data, err := s.readRemote(ctx, offset)
+		if err != nil {
+			return err
+		}
+		return s.decode(data, offset)
 	case errors.Is(err, commitlog.ErrTierUnknown), errors.Is(err, replica.ErrAwaitingRepair):
-		return nil, errSourceRemote
+		return errSourceRemote
 	case err != nil:
-		return nil, err
+		return err
 	}
 	defer slice.Release()
-	return slice.Bytes()
+	log, err := s.log.Log()
+	if err != nil {
+		return err
+	}
+	batches := record.NewScanner(slice.File, slice.Pos, slice.Pos+int64(slice.SizeBytes))
+	if !batches.Next() {
+		return batches.Err()
+	}
+	defer batches.Reserve(log.BatchMemory())()
+	data, err := batches.Batch()
+	if err != nil {
+		return err
+	}
+	return s.decode(data, offset)
 }
 
 // readRemote reads from remote storage. It waits only briefly, because it holds one of the batchesPerLeader slots. The
@@ -93,12 +110,8 @@ func (s *source) readRemote(ctx context.Context, offset int64) ([]byte, error) {
 	return records.Batches, err
 }
 
-// load caches the records of the first batch that ends at or after offset.
-func (s *source) load(ctx context.Context, offset int64) error {
-	data, err := s.read(ctx, offset)
-	if err != nil {
-		return err
-	}
+// decode caches the records of the first batch in data, from an offset on.
+func (s *source) decode(data []byte, offset int64) error {
 	h, entry, _, err := record.NextEntry(data)
 	if err != nil {
 		return err

@@ -62,6 +62,12 @@ func (r *Reader) Reset(log io.ReaderAt, pos, end int64, o Options) {
 	r.bytesRead = 0
 }
 
+// Close forgets the file; see [record.Scanner.Close]. The Reader is then ready for [Reader.Reset].
+func (r *Reader) Close() {
+	r.Reset(nil, 0, 0, Options{})
+	r.sc.Close()
+}
+
 // Next moves to the next batch. It returns false at the end, at corruption and after an I/O error; see [Reader.Err].
 func (r *Reader) Next() bool {
 	if r.err != nil {

@@ -48,6 +48,7 @@ type Options struct {
 	// MaxDecompressedBytes limits the decompressed size of a batch; 0 means 256 MiB.
 	MaxDecompressedBytes int64
 	Memory               record.Memory // memory limit for decompression; nil means no limit
+	BatchMemory          record.Memory // the same for the stored batches
 }
 
 // Cleaner compacts logs in the background. Create it with [New].

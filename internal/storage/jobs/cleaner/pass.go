@@ -137,6 +137,7 @@ func (c *Cleaner) clean(ctx context.Context, p *plan) bool {
 	threads := max(cfg.Threads, 1)
 	mapBytes := cfg.DedupeBufferBytes / int64(threads)
 	r := &round{
+		src: segmentReader{memory: c.o.BatchMemory},
 		ctx: ctx, plan: p, throttle: &c.throttle, skipped: c.skippedOf(p),
 		offsets:     newOffsetMap(mapBytes, cfg.LoadFactor),
 		older:       newOffsetMap(mapBytes/4, cfg.LoadFactor),

@@ -143,15 +143,17 @@ func (r *round) mapSegment(s *segment.Segment, limit int64, txns *transactions) 
 	}
 	var it record.Iterator
 	defer it.Close()
+	defer r.src.unload()
 	for r.src.scan() {
-		if err := r.pace(len(r.src.entry)); err != nil {
-			return false, err
-		}
-		r.stats.MapBytes += int64(len(r.src.entry))
 		h := r.src.batches.Header()
+		r.stats.MapBytes += int64(h.SizeBytes)
 		full, err := r.mapBatch(h, r.src.entry, &it, txns)
 		if err != nil {
 			return false, asBadSegment(s, r.src.locate(err))
+		}
+		r.src.unload()
+		if err := r.pace(int(h.SizeBytes)); err != nil {
+			return false, err
 		}
 		if full {
 			return true, nil
@@ -345,17 +347,20 @@ func (r *round) rewriteSegment(s *segment.Segment, limit int64, out *logview.Rep
 	if err := r.src.open(s, 0, limit); err != nil {
 		return err
 	}
+	defer r.src.unload()
 	for r.src.scan() {
-		if err := r.pace(len(r.src.entry)); err != nil {
-			return err
-		}
-		r.stats.BytesRead += int64(len(r.src.entry))
+		h := r.src.batches.Header()
+		r.stats.BytesRead += int64(h.SizeBytes)
 		var err error
-		if r.out, err = r.filter.batch(r.out[:0], r.src.batches.Header(), r.src.entry); err != nil {
+		if r.out, err = r.filter.batch(r.out[:0], h, r.src.entry); err != nil {
 			if isIOError(err) {
 				return err
 			}
 			return asBadSegment(s, r.src.locate(err))
+		}
+		r.src.unload()
+		if err := r.pace(int(h.SizeBytes)); err != nil {
+			return err
 		}
 		if len(r.out) == 0 {
 			continue

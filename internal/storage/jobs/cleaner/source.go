@@ -19,6 +19,9 @@ type segmentReader struct {
 	next    int64 // the offset after the last good batch
 	entry   []byte
 	err     error
+
+	memory  record.Memory // may be nil
+	release func()        // nil unless entry is loaded
 }
 
 // open starts at pos. limit is the base offset of the next segment.
@@ -36,11 +39,14 @@ func (r *segmentReader) open(seg *segment.Segment, pos, limit int64) error {
 	return nil
 }
 
-// scan loads the next batch into entry. It verifies the loaded bytes itself, so that they are read only once.
+// scan loads the next batch into entry. It verifies the loaded bytes itself, so that they are read only once. The
+// caller calls unload when it stops scanning, and before it sleeps.
 func (r *segmentReader) scan() bool {
+	r.unload()
 	if r.err != nil || !r.batches.Next() {
 		return false
 	}
+	r.release = r.batches.Scanner().Reserve(r.memory)
 	if r.entry, r.err = r.batches.Batch(); r.err != nil {
 		return false
 	}
@@ -54,6 +60,14 @@ func (r *segmentReader) scan() bool {
 	}
 	r.next, _ = r.batches.NextOffset()
 	return true
+}
+
+// unload gives the memory of entry back.
+func (r *segmentReader) unload() {
+	if r.release != nil {
+		r.release()
+	}
+	r.entry, r.release = nil, nil
 }
 
 // failure returns why scan stopped: nil at the end, a *record.CorruptError at corruption, or an I/O error.
