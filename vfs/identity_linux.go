@@ -36,7 +36,7 @@ func mountOf(sysfs string, fs *unix.Statfs_t, s *unix.Statx_t) string {
 	switch fs.Type {
 	case unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC:
 		target, err := os.Readlink(filepath.Join(sysfs, "dev/block", device))
-		if err != nil || !kernelAtLeast(5, 5) {
+		if err != nil || !KernelAtLeast(5, 5) {
 			break
 		}
 		for _, driver := range []string{"ext4", "xfs"} {

@@ -26,7 +26,7 @@ func TestMountIdentity(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := mountOf(sysfs, ext4, mount(1))
-	if same := mountOf(sysfs, ext4, mount(2)) == before; same != kernelAtLeast(5, 5) {
+	if same := mountOf(sysfs, ext4, mount(2)) == before; same != KernelAtLeast(5, 5) {
 		t.Errorf("a container's new bind mount has the same identity: %v", same)
 	}
 	if err := errors.Join(os.Rename(entry, entry+".old"), os.Mkdir(entry, 0o700)); err != nil {

@@ -20,7 +20,7 @@ func (o osFS) openWhole(dir string) (Whole, error) {
 		return nil, &fs.PathError{Op: "statfs", Path: dir, Err: err}
 	}
 	//nolint:unconvert // the type differs from architecture to architecture
-	if !kernelAtLeast(5, 8) || !slices.Contains(syncfsTypes, int64(stat.Type)) {
+	if !KernelAtLeast(5, 8) || !slices.Contains(syncfsTypes, int64(stat.Type)) {
 		return nil, nil
 	}
 	f, err := os.Open(dir)
@@ -44,7 +44,8 @@ func (w osWhole) Sync() error {
 	}
 }
 
-func kernelAtLeast(major, minor int) bool {
+// KernelAtLeast reports whether the running Linux has at least a given version.
+func KernelAtLeast(major, minor int) bool {
 	var name unix.Utsname
 	if unix.Uname(&name) != nil {
 		return false

@@ -7,7 +7,7 @@ import (
 )
 
 func TestSyncfsIsUsedOnlyOnKnownFileSystems(t *testing.T) {
-	for dir, want := range map[string]bool{"/dev/shm": kernelAtLeast(5, 8), "/proc": false} {
+	for dir, want := range map[string]bool{"/dev/shm": KernelAtLeast(5, 8), "/proc": false} {
 		whole, err := OpenWhole(OS(), dir)
 		if got := whole != nil; got != want || err != nil {
 			t.Errorf("%s: got %v, %v, want %v", dir, got, err, want)

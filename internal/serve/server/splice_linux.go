@@ -38,7 +38,16 @@ var (
 )
 
 // pipesAllowed returns the limit for pipes, each of which takes two descriptors; see maxPipes.
-var pipesAllowed = sync.OnceValue(func() int32 { return int32(min(vfs.Descriptors()/(2*16), maxPipes)) })
+var pipesAllowed = sync.OnceValue(func() int32 { return pipeLimit(vfs.Descriptors(), vfs.KernelAtLeast) })
+
+// pipeLimit allows no pipe under gVisor before February 2024, which reports Linux 4.4. Its splice from a pipe to a
+// socket repeats the first 64 KiB (gVisor issue 9932), and consumers that verify no checksum accept the wrong bytes.
+func pipeLimit(descriptors int, kernelAtLeast func(major, minor int) bool) int32 {
+	if !kernelAtLeast(4, 14) {
+		return 0
+	}
+	return int32(min(descriptors/(2*16), maxPipes))
+}
 
 // takePipe returns an empty pipe, or nil if there are too many or the system rejects one of this size.
 func takePipe() *pipe {
