@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	mathrand "math/rand/v2"
 	"path/filepath"
 	"slices"
@@ -50,8 +51,8 @@ type OffsetOutOfRangeError = commitlog.OffsetOutOfRangeError
 // Options configures a [Store]. The zero value is valid.
 type Options struct {
 	// Config holds Kafka topic configs, such as segment.bytes or compression.type, for all logs in the store. Missing
-	// keys have Kafka's defaults; in particular, retention.ms is one week. The configs are not saved, so pass them each
-	// time you open the store.
+	// keys have Kafka's defaults, except that retention.ms is -1, which keeps records forever. The configs are not
+	// saved, so pass them each time you open the store.
 	Config map[string]string
 	// Logger receives messages about recovery and failures. If it is nil, nothing is logged.
 	Logger *slog.Logger
@@ -159,7 +160,9 @@ func newStore(dir string, o Options) (*Store, error) {
 	if err := config.CheckTopicConfigs(o.Config); err != nil {
 		return nil, err
 	}
-	c, err := config.TopicDefaults(o.Config)
+	configs := map[string]string{"retention.ms": "-1"} // a program that forgets its configs must not delete records
+	maps.Copy(configs, o.Config)
+	c, err := config.TopicDefaults(configs)
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"tidemark/internal/storage/format/checkpoint"
@@ -386,6 +387,31 @@ func contents(t *testing.T, dir string) string {
 		t.Fatal(err)
 	}
 	return hex.EncodeToString(sum.Sum(nil))
+}
+
+func TestStoreKeepsOldRecordsByDefault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for retention, want := range map[string]int64{"": 0, "3600000": 100} {
+			o := Options{FS: vfs.NewMem(), Config: map[string]string{"segment.bytes": "1048576"}}
+			if retention != "" {
+				o.Config["retention.ms"] = retention
+			}
+			s := open(t, "/data", o)
+			l := create(t, s, "t")
+			for range 100 {
+				if _, err := l.Append(Record{Time: time.Now().AddDate(0, 0, -30)}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			time.Sleep(time.Hour)
+			if got := l.StartOffset(); got != want {
+				t.Errorf("with retention.ms=%q, the log starts at %d", retention, got)
+			}
+			if err := s.Close(); err != nil {
+				t.Error(err)
+			}
+		}
+	})
 }
 
 // Retention deletes expired segments, as in a broker.
