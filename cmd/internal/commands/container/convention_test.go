@@ -23,6 +23,7 @@ func TestConventions(t *testing.T) {
 
 		plain      = "KAFKA_LOG_RETENTION_MINUTES=5;"
 		prefixed   = "KAFKA_CFG_LOG_RETENTION_MINUTES=7;"
+		longer     = "KAFKA_CFG_LOG_RETENTION_MINUTES=99999;"
 		hours      = "KAFKA_LOG_RETENTION_HOURS=9;KAFKA_CFG_LOG_RETENTION_HOURS=1;"
 		authorizer = "KAFKA_AUTHORIZER_CLASS_NAME=org.apache.kafka.metadata.authorizer.StandardAuthorizer;"
 		voters     = "KAFKA_CFG_CONTROLLER_QUORUM_VOTERS=1@a:9093,2@b:9093,3@c:9093;"
@@ -33,7 +34,10 @@ func TestConventions(t *testing.T) {
 	for name, c := range map[string]struct{ input, want, unwanted string }{
 		"Bitnami, new":        {bitnami + plain, "ignored KAFKA_LOG_RETENTION_MINUTES", "minutes="},
 		"Apache, new":         {apache + plain + prefixed, "minutes=5", "applies"},
-		"unclear, new":        {prefixed + "KAFKA_LOG_ROLL_MS=5", "minutes=7", "ignored "},
+		"unclear, new":        {longer + "KAFKA_LOG_ROLL_MS=5", "minutes=99999", "ignored "},
+		"unclear, shorter":    {prefixed + "KAFKA_LOG_ROLL_MS=5", "disagree about KAFKA_CFG_LOG_RETENTION_MINUTES,", "="},
+		"secured, policy":     {bitnami + authorizer + "KAFKA_LOG_CLEANUP_POLICY=compact", "could delete records", "="},
+		"secured, stored":     {bitnami + authorizer + plain + inBitnami + merged, "minutes=5", "could delete"},
 		"only one prefix":     {prefixed, "minutes=7", "applies"},
 		"alias wins":          {bitnami + hours + inBitnami + kafka, "hours=9", "applies"},
 		"alias after 0.4.0":   {bitnami + hours + inBitnami + merged, "hours=1", "hours=9"},
@@ -46,7 +50,7 @@ func TestConventions(t *testing.T) {
 		"stored":              {apache + bitnami + plain + inBitnami + "volume convention=bitnami", "ignored", "minutes="},
 		"rewritten":           {apache + plain + inBitnami + "volume convention=bitnami", "minutes=5", "applies"},
 		"Bitnami's aliases":   {apache + plain + inBitnami + kafka + plaintextVariable + "=yes", "ignored", "minutes="},
-		"after configure":     {apache + tls + prefixed + "edited ssl.client.auth=required", "applies", "ignored "},
+		"after configure":     {apache + tls + longer + "edited ssl.client.auth=required", "applies", "ignored "},
 		"unclear, harmless":   {apache + bitnami + elsewhere + kafka, "log.dirs=/d", "cannot tell"},
 		"unclear, dangerous":  {apache + bitnami + plain + elsewhere + kafka, "used KAFKA_LOG_RETENTION_MINUTES", "="},
 		"unclear after 0.4.0": {apache + bitnami + plain + elsewhere + merged, "minutes=5", "cannot tell"},

@@ -9,6 +9,8 @@ import (
 
 const (
 	defaultData = "/var/lib/kafka/data" // the container runtime always mounts a volume here, if only an anonymous one
+	// parentData is for a volume on the parent of defaultData, which the anonymous volume would otherwise cover.
+	parentData  = "/var/lib/kafka/kafka-logs"
 	bitnamiData = "/bitnami/kafka/data"
 )
 
@@ -17,6 +19,9 @@ const (
 func (s *startConfig) fillDirectories(in input) {
 	if s.properties["log.dir"] == "" {
 		s.setDefault("log.dirs", s.dataDirectory(in))
+	}
+	if dirs := config.LogDirs(s.properties); len(dirs) == 1 && path.Clean(dirs[0]) == defaultData && in.prefersParent() {
+		s.properties["log.dirs"] = parentData
 	}
 	dir := s.properties["metadata.log.dir"]
 	if dir != "" && !slices.Contains(config.LogDirs(s.properties), dir) && !in.holdsData(dir) {
@@ -42,6 +47,13 @@ func (s *startConfig) dataDirectory(in input) string {
 	return defaultData
 }
 
+// prefersParent reports whether the user's volume is on the parent of defaultData, and no data has to stay where it is.
+func (in input) prefersParent() bool {
+	parent := path.Dir(defaultData)
+	covered := in.isMount(defaultData) && in.isMount(parent) && !slices.Contains(in.temporary, parent)
+	return !in.holdsData(defaultData) && (covered || in.holdsData(parentData))
+}
+
 // checkDirectories warns if the data is not where the user probably expects it.
 func (s *startConfig) checkDirectories(in input) {
 	dirs := config.LogDirs(s.properties)
@@ -54,16 +66,18 @@ func (s *startConfig) checkDirectories(in input) {
 				s.variableFor("log.dirs"))
 		}
 	}
-	if slices.Contains(dirs, defaultData) && in.isMount(defaultData) && in.isMount(path.Dir(defaultData)) {
-		s.warnings = append(s.warnings, "the volume on /var/lib/kafka receives no data, because "+defaultData+
-			" is a separate volume; to keep the data, mount your volume on "+defaultData)
+	if slices.Contains(dirs, defaultData) && in.isMount(defaultData) && in.isMount(path.Dir(defaultData)) &&
+		slices.Contains(in.temporary, defaultData) && in.holdsData(defaultData) {
+		s.warnings = append(s.warnings, "the data is in the anonymous volume on "+defaultData+", which is lost with the "+
+			"container; to keep it, stop the broker and move it to "+parentData)
 	}
 }
 
 // usedDirectories returns the directories that hold data, among the default log directories of the supported images.
 func (in input) usedDirectories() []string {
 	return slices.DeleteFunc([]string{bitnamiData, "/tmp/kraft-combined-logs", "/tmp/kafka-logs", "/kafka/kafka-logs",
-		"/kafka/kafka-logs-" + in.variables["HOSTNAME"], defaultData}, func(dir string) bool { return !in.holdsData(dir) })
+		"/kafka/kafka-logs-" + in.variables["HOSTNAME"], defaultData, parentData},
+		func(dir string) bool { return !in.holdsData(dir) })
 }
 
 func (in input) holdsData(dir string) bool { return in.exists(dir + "/meta.properties") }

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -21,8 +22,9 @@ import (
 
 // load builds this container's startConfig. The argument is the file that "configure" wrote, or "".
 func (c *commands) load(ctx context.Context, edited string) (s *startConfig, err error) {
-	in := input{variables: map[string]string{}, mounts: mountPoints(), exists: exists, read: textfile.Read,
+	in := input{variables: map[string]string{}, exists: exists, read: textfile.Read,
 		volume: inspectVolume}
+	in.mounts, in.temporary = mountPoints()
 	for _, pair := range os.Environ() {
 		name, value, _ := strings.Cut(pair, "=")
 		in.variables[name] = value
@@ -93,7 +95,8 @@ func (c *commands) readMounted() (map[string]string, error) {
 	if err := errors.Join(errSample, errOriginal, errMounted); err != nil {
 		return nil, err
 	}
-	if firstLine(sample) == firstLine(original) && !slices.Contains(mountPoints(), sample) { // edited, not replaced
+	mounts, _ := mountPoints()
+	if firstLine(sample) == firstLine(original) && !slices.Contains(mounts, sample) { // edited, not replaced
 		maps.DeleteFunc(properties, func(key, value string) bool { return value != "" && defaults[key] == value })
 	}
 	maps.Copy(properties, mounted)
@@ -108,15 +111,26 @@ func firstLine(file string) string {
 }
 
 // mountPoints returns nothing if /proc is not mounted.
-func mountPoints() []string {
-	table, _ := os.ReadFile("/proc/self/mounts")
-	var points []string
-	for line := range strings.Lines(string(table)) {
-		if fields := strings.Fields(line); len(fields) > 1 {
-			points = append(points, fields[1])
+func mountPoints() (points, temporary []string) {
+	table, _ := os.ReadFile("/proc/self/mountinfo")
+	return parseMounts(string(table))
+}
+
+// temporaryRoot matches the source directory of an anonymous volume, and of an emptyDir in Kubernetes.
+var temporaryRoot = regexp.MustCompile(`/volumes/[0-9a-f]{64}(/|$)|/kubernetes\.io~empty-dir/`)
+
+// parseMounts returns the mount points in a mountinfo file, and those of them that are temporary.
+func parseMounts(table string) (points, temporary []string) {
+	const root, point = 3, 4
+	for line := range strings.Lines(table) {
+		if fields := strings.Fields(line); len(fields) > point {
+			points = append(points, fields[point])
+			if temporaryRoot.MatchString(fields[root]) || strings.Contains(line, " - tmpfs ") {
+				temporary = append(temporary, fields[point])
+			}
 		}
 	}
-	return points
+	return points, temporary
 }
 
 // readProperties merges the files that exist.

@@ -23,6 +23,7 @@ import (
 type input struct {
 	variables map[string]string
 	mounts    []string          // mount points
+	temporary []string          // those whose contents end with the container or its pod
 	mounted   map[string]string // a mounted server.properties; variables override it
 	fixed     map[string]string // a server.properties in Bitnami's volume; it overrides variables, as in that image
 	edited    map[string]string // the file that "configure" wrote and a script may have edited; it overrides variables
@@ -75,6 +76,9 @@ func translate(in input) (*startConfig, error) {
 		len(in.ignoredBy(apacheConvention)) > 0 && len(in.ignoredBy(bitnamiConvention)) > 0
 	s.convention = chosen
 	if chosen == mergedConvention && mixed {
+		if err := in.rejectShorterRetention(s, suggested); err != nil {
+			return nil, err
+		}
 		s.warnAboutMerging(disputed)
 	}
 	if mixed {

@@ -14,7 +14,8 @@ import (
 )
 
 // TestTranslate prints the settings that differ from those of a container without variables. An input line is a
-// variable, or starts with "mount", "exists", "mounted", "fixed", "edited" or "volume". The shell knows only echo.
+// variable, or starts with "mount", "temporary", "exists", "mounted", "fixed", "edited" or "volume".
+// The shell knows only echo.
 func TestTranslate(t *testing.T) {
 	bare, err := translate(parseInput(""))
 	if err != nil {
@@ -37,7 +38,7 @@ func TestTranslate(t *testing.T) {
 
 func parseInput(text string) input {
 	lines := map[string]map[string]string{"": {}, "mount": {}, "exists": {}, "mounted": {}, "edited": {},
-		"fixed": {}, "volume": {}}
+		"fixed": {}, "volume": {}, "temporary": {}}
 	for _, line := range split(text, "\n") {
 		kind, rest, _ := strings.Cut(line, " ")
 		if lines[kind] == nil {
@@ -48,6 +49,7 @@ func parseInput(text string) input {
 	}
 	return input{variables: lines[""], mounts: slices.Collect(maps.Keys(lines["mount"])), mounted: lines["mounted"],
 		edited: lines["edited"], fixed: lines["fixed"],
+		temporary: slices.Collect(maps.Keys(lines["temporary"])),
 		volume: func(*startConfig) volume {
 			return volume{lines["volume"]["from"] == "kafka", convention(lines["volume"]["convention"])}
 		},
@@ -131,5 +133,16 @@ func TestValuesAreReadLikeProperties(t *testing.T) {
 	_, err := translate(input{exists: noFile, variables: map[string]string{"KAFKA_SSL_KEY_PASSWORD": `top\usecret`}})
 	if text := fmt.Sprint(err); !strings.Contains(text, "KAFKA_SSL_KEY_PASSWORD") || strings.Contains(text, "secret") {
 		t.Errorf("a bad escape: %v", err)
+	}
+}
+
+func TestTemporaryMounts(t *testing.T) {
+	const format = "1 2 8:1 %s %s rw,relatime shared:1 - %s /dev/sda1 rw\n"
+	points, temporary := parseMounts(fmt.Sprintf(format, "/var/lib/docker/volumes/app_kafka/_data", "/named", "ext4") +
+		fmt.Sprintf(format, "/var/lib/docker/volumes/"+strings.Repeat("0f", 32)+"/_data", "/anonymous", "ext4") +
+		fmt.Sprintf(format, "/var/lib/kubelet/pods/1/volumes/kubernetes.io~empty-dir/a", "/pod", "xfs") +
+		fmt.Sprintf(format, "/", "/memory", "tmpfs"))
+	if len(points) != 4 || points[0] != "/named" || !slices.Equal(temporary, points[1:]) {
+		t.Errorf("got %q, of which %q are temporary", points, temporary)
 	}
 }
