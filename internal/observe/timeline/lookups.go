@@ -3,7 +3,6 @@ package timeline
 import (
 	"tidemark/internal/human"
 	"tidemark/internal/offline/indexstats"
-	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/commitlog"
 )
 
@@ -44,7 +43,7 @@ func (l *Log) DeletedMaxTimestamp() (commitlog.TimestampOffset, bool) {
 	if newest.Remote || newest.BaseOffset >= l.Start {
 		return commitlog.TimestampOffset{}, false
 	}
-	return inspect.DeletedMaxTimestamp(l.Reader)
+	return l.Reader.DeletedMaxTimestamp()
 }
 
 // byOffset returns the mean distance in bytes between the entries of the offset index.

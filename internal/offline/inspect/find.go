@@ -106,8 +106,7 @@ type ConsideredSegment struct {
 
 // Find looks up a record in one partition as a broker would. It skips corruption and returns only I/O errors.
 //
-// Two cases need a scan after the index lookup: q.Nearest, and q.Max if the record with the largest timestamp was
-// deleted.
+// Only q.Nearest needs a scan after the index lookup.
 func Find(fsys vfs.FS, t target.Target, cfg commitlog.Config, q Query, explain bool) (*FindResult, error) {
 	log, err := target.OpenLog(fsys, t, cfg)
 	if err != nil {
@@ -127,13 +126,6 @@ func Find(fsys vfs.FS, t target.Target, cfg commitlog.Config, q Query, explain b
 		return f, f.byOffset(log, max(f.End-1, f.Start), explain)
 	}
 	err = f.byTime(log, explain)
-	if err == nil && q.Max && f.Deleted != nil && f.Start < f.End {
-		from := int64(0)
-		if last, ok, _ := recordAt(log, f.End-1); ok { // it only shortens the scan, which reports any error
-			from = max(last.Timestamp, 0)
-		}
-		return f, f.keepBest(fsys, t, cfg, CatOptions{Range: Range{FromTime: &from}, Control: true}, f.isNewer)
-	}
 	if err == nil && q.Nearest && f.Record != nil {
 		err = f.keepBest(fsys, t, cfg, CatOptions{Range: Range{FromTime: q.Time}}, f.isNearer)
 	}
@@ -167,9 +159,7 @@ func (f *FindResult) keepBest(fsys vfs.FS, t target.Target, cfg commitlog.Config
 	})
 }
 
-func (f *FindResult) isNewer(r *Record) bool { return r.Timestamp > f.Record.Timestamp }
-
-// noteDeleted takes the record with the largest timestamp, and reports whether it was deleted. A broker returns such a
+// noteDeleted takes the record with the largest timestamp, and reports whether it was deleted. Kafka returns such a
 // record until its whole segment is deleted.
 func (f *FindResult) noteDeleted(largest commitlog.TimestampOffset) bool {
 	if 0 <= largest.Offset && largest.Offset < f.Start {
@@ -194,13 +184,15 @@ func (f *FindResult) byTime(log *commitlog.Reader, explain bool) error {
 	if err != nil {
 		return err
 	}
-	switch {
-	case !ok:
+	if !ok {
 		f.Largest = largestTimestamp(log)
-		if deleted, ok := DeletedMaxTimestamp(log); ok {
+	}
+	if !ok || f.Query.Max {
+		if deleted, ok := log.DeletedMaxTimestamp(); ok {
 			f.noteDeleted(deleted)
 		}
-	case !f.noteDeleted(found):
+	}
+	if ok {
 		known := Record{Offset: found.Offset, Timestamp: found.Timestamp, LeaderEpoch: found.LeaderEpoch, ProducerID: -1}
 		if err := f.show(log, found.Offset, known); err != nil {
 			return err
@@ -220,16 +212,6 @@ func (f *FindResult) byTime(log *commitlog.Reader, explain bool) error {
 		f.Explain.Summary = &SummarySearch{trace.SummaryBlocks, trace.BlocksScanned, trace.BlockPos}
 	}
 	return f.listSegments(log)
-}
-
-// DeletedMaxTimestamp returns the record with the largest timestamp if it is below the log start offset. It returns
-// false if that record cannot be read, and reads nothing if the log starts with a whole segment.
-func DeletedMaxTimestamp(log *commitlog.Reader) (commitlog.TimestampOffset, bool) {
-	if segments, err := log.Outline(); err != nil || segments[0].BaseOffset >= log.StartOffset() {
-		return commitlog.TimestampOffset{}, false
-	}
-	found, ok, err := log.MaxTimestamp(log.StartOffset())
-	return found, ok && err == nil && found.Timestamp >= 0
 }
 
 func (f *FindResult) byOffset(log *commitlog.Reader, offset int64, explain bool) error {

@@ -113,6 +113,8 @@ func (l *ClusterLookup) scanForLargestTime(progress func(int64)) error {
 	return l.read(CatOptions{Range: Range{FromTime: &atLeast}, Control: true, Progress: progress}, f.isNewer)
 }
 
+func (f *FindResult) isNewer(r *Record) bool { return r.Timestamp > f.Record.Timestamp }
+
 func firstRecord(from, to int64, ms *int64) CatOptions {
 	return CatOptions{Range: Range{FromOffset: &from, ToOffset: &to, FromTime: ms}, Control: true, Limit: 1}
 }

@@ -1,7 +1,9 @@
 package commitlog
 
 import (
+	"context"
 	"errors"
+	"math"
 
 	"tidemark/internal/storage/commitlog/logview"
 	"tidemark/internal/storage/segment"
@@ -75,14 +77,70 @@ func (t TieredLog) searchTime(v *logView, remote remoteRange, ts, upTo int64, tr
 // MaxTimestamp returns the first record with the largest timestamp in the log. It returns false if the log is empty or
 // that record is at or above upTo.
 //
-// As in Kafka, records below the log start offset count until their segment is deleted.
+// Unlike in Kafka, records below the log start offset do not count (KAFKA-21425).
 // If the record may be in a remote segment, the error is [ErrRemote].
 func (r *Reader) MaxTimestamp(upTo int64) (TimestampOffset, bool, error) {
 	return r.tiers.MaxTimestamp(upTo)
 }
 
 // MaxTimestamp is like [Reader.MaxTimestamp], but also searches remote segments.
-func (t TieredLog) MaxTimestamp(upTo int64) (f TimestampOffset, ok bool, err error) {
+func (t TieredLog) MaxTimestamp(upTo int64) (TimestampOffset, bool, error) {
+	f, ok, err := t.storedMax()
+	if ok && err == nil && f.Offset < t.log.StartOffset() {
+		f, ok, err = t.remainingMax(f.Timestamp)
+	}
+	return f, ok && f.Offset < upTo, err
+}
+
+// DeletedMaxTimestamp returns the stored record with the largest timestamp if it is below the log start offset. It
+// returns false if that record cannot be read, and reads nothing if the log starts with a whole segment.
+func (r *Reader) DeletedMaxTimestamp() (TimestampOffset, bool) {
+	if segments, err := r.Outline(); err != nil || segments[0].BaseOffset >= r.StartOffset() {
+		return TimestampOffset{}, false
+	}
+	f, ok, err := r.tiers.storedMax()
+	return f, ok && err == nil && f.Offset < r.StartOffset() && f.Timestamp >= 0
+}
+
+// remainingMax returns the first record with the largest timestamp at or above the log start offset, given an upper
+// bound. No index has that timestamp, so it is a binary search with timestamp lookups. The last batch is usually the
+// newest, so the first two lookups try its timestamp and the next one.
+func (t TieredLog) remainingMax(atMost int64) (best TimestampOffset, found bool, err error) {
+	guess := t.log.lastBatchTimestamp()
+	for atLeast := int64(0); atLeast <= atMost; {
+		ts := atLeast + (atMost-atLeast)/2
+		if atLeast <= guess+1 && guess <= atMost {
+			ts = max(guess, atLeast)
+		}
+		f, ok, err := t.OffsetForTime(ts, math.MaxInt64, nil)
+		switch {
+		case err != nil:
+			return TimestampOffset{}, false, err
+		case !ok:
+			atMost = ts - 1
+		case f.Timestamp >= atMost:
+			return f, true, nil
+		default:
+			best, found = f, true
+			atLeast = f.Timestamp + 1
+		}
+	}
+	return best, found, nil
+}
+
+// lastBatchTimestamp returns the largest timestamp of the last batch, or 0 if it cannot be read.
+func (r *Reader) lastBatchTimestamp() int64 {
+	end := r.EndOffset()
+	for b, err := range r.Batches(context.Background(), Span{From: end - 1, To: end}) {
+		if err == nil {
+			return b.MaxTimestamp
+		}
+	}
+	return 0
+}
+
+// storedMax returns the first record with the largest timestamp in the segments, even if it is deleted.
+func (t TieredLog) storedMax() (f TimestampOffset, ok bool, err error) {
 	for r := t.log; ; {
 		v := r.view.Load()
 		corrections := r.env.Corrections()
@@ -95,7 +153,7 @@ func (t TieredLog) MaxTimestamp(upTo int64) (f TimestampOffset, ok bool, err err
 			continue
 		}
 		r.afterRead()
-		return f, ok && f.Offset < upTo, closedError(err)
+		return f, ok, closedError(err)
 	}
 }
 

@@ -129,9 +129,12 @@ func (m *lookupModel) checkLookup(q lookup, start int64, h histories) {
 	m.t.Helper()
 	ts := q.ts
 	if q.max {
-		// Records below the log start count. One that is appended meanwhile may count too, and lies above upTo.
-		ts, start = m.truth.largest(q.end), 0
-		if ts < 0 || !q.ok && m.truth.largest(math.MaxInt64) > ts {
+		if stored, ok := m.truth.first(m.truth.largest(q.end), 0); ok && stored.offset < start {
+			h = nil // the search among the remaining records makes several lookups
+		}
+		// A record that is appended meanwhile may count too, and lies above upTo.
+		ts = m.truth.largestFrom(start, q.end)
+		if ts < 0 || !q.ok && m.truth.largestFrom(start, math.MaxInt64) > ts {
 			must.Succeed(m.t, q.err)
 			return
 		}

@@ -166,6 +166,25 @@ func (l *scannedLog) largest(below int64) int64 {
 	return largest
 }
 
+// largestFrom is like largest, but leaves out the records below start.
+func (l *scannedLog) largestFrom(start, below int64) int64 {
+	largest := record.NoTimestamp
+	for _, s := range l.segments {
+		for _, b := range s.batches {
+			if start <= b.base && b.base < below {
+				largest = max(largest, b.largest)
+			}
+		}
+	}
+	for { // the batch that holds start may have a newer record
+		r, ok := l.first(largest+1, start)
+		if !ok || r.offset >= below {
+			return largest
+		}
+		largest = r.ts
+	}
+}
+
 // cutBatchBytes returns the size of the batch that has offsets both below and from start on, or 0.
 func (l *scannedLog) cutBatchBytes(start int64) int64 {
 	for _, s := range l.segments {

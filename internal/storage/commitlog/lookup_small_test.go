@@ -73,7 +73,6 @@ func (l smallLog) checkLookups(after string) {
 	for _, ts := range []int64{1, 3, 4, 2} {
 		check(rows, ts, func(upTo int64) (TimestampOffset, bool, error) { return l.log.OffsetForTime(ts, upTo, nil) })
 	}
-	rows = l.visible(l.log.FirstBaseOffset(), end)
 	check(rows, slices.MaxFunc(rows, func(a, b row) int { return int(a.ts - b.ts) }).ts, l.log.MaxTimestamp)
 }
 

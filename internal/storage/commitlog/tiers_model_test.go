@@ -60,15 +60,14 @@ func (w *tieredPair) askTime(l asked, ts, upTo int64) error {
 	return err
 }
 
-// askMax counts the records below the log start offset whose segment is still there.
 func (w *tieredPair) askMax(l asked) error {
 	f, found, err := l.MaxTimestamp(w.log.EndOffset())
-	first := w.log.FirstBaseOffset()
-	if start := w.log.StartOffset(); start < first {
-		first = w.fakeTier.copies[slices.IndexFunc(w.fakeTier.copies,
-			func(d segment.Remote) bool { return d.Next > start })].Base
+	want := row{ts: -1}
+	for _, r := range w.rows[w.log.StartOffset():] {
+		if r.ts > want.ts {
+			want = r
+		}
 	}
-	want := slices.MaxFunc(w.rows[first:], func(a, b row) int { return int(min(max(a.ts-b.ts, -1), 1)) })
 	if err == nil && want.ts >= 0 && (!found || f.Offset != want.offset || f.Timestamp != want.ts) {
 		return wrong("largest timestamp: %+v, %v; want %d at %d", f, found, want.ts, want.offset)
 	}

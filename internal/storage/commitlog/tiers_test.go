@@ -88,7 +88,7 @@ func TestReaderNeedsTheStoreOnlyForRemoteResults(t *testing.T) {
 	}
 }
 
-// Kafka skips all remote segments in the first case, and takes only the local ones in the second.
+// Kafka takes only the local segments for the largest timestamp, and skips all remote ones in the lookup by time.
 func TestRemoteResultsThatKafkaMisses(t *testing.T) {
 	w := rolled(t, 6, func(w *writer, i int64) bool {
 		if i == 3 {
@@ -96,12 +96,15 @@ func TestRemoteResultsThatKafkaMisses(t *testing.T) {
 		}
 		return i == 3
 	})
+	if f, found, err := w.tiers().MaxTimestamp(60); err != nil || !found || f.Offset != 3 {
+		t.Errorf("largest timestamp: %+v, %v, %v", f, found, err)
+	}
 	must.Succeed(t, w.log.SetStartOffset(5))
 	if f, found, err := w.tiers().OffsetForTime(t0+20, 60, nil); err != nil || !found || f.Offset != 20 {
 		t.Errorf("time: %+v, %v, %v", f, found, err)
 	}
-	if f, found, err := w.tiers().MaxTimestamp(60); err != nil || !found || f.Offset != 3 {
-		t.Errorf("largest timestamp: %+v, %v, %v", f, found, err)
+	if f, found, err := w.tiers().MaxTimestamp(60); err != nil || !found || f.Offset != 59 {
+		t.Errorf("largest timestamp after DeleteRecords: %+v, %v, %v", f, found, err)
 	}
 }
 
