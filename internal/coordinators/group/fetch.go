@@ -38,8 +38,8 @@ type FetchRequest struct {
 	Stable      bool // return ErrUnstableOffset for offsets with a pending transactional commit
 }
 
-// Fetch returns committed offsets. It ignores offsets whose topic id differs from the requested one, or from the current
-// one for a topic that is given by name. If all offsets are requested, they are sorted by topic and partition.
+// Fetch returns committed offsets. It ignores offsets whose topic id differs from the requested one, or from the
+// current one for a topic that is given by name. If all offsets are requested, they are sorted by topic and partition.
 //
 // Errors: ErrUnknownMember, ErrStaleMemberEpoch, ErrIllegalGeneration.
 func (m *StateMachine) Fetch(r *FetchRequest) ([]FetchedTopic, error) {

@@ -57,7 +57,8 @@ func (w *Workload) CheckLeaderAcks(t testing.TB) {
 	}
 }
 
-// targetBroker returns the target of a fault, for [Fault.runningLeader]. A node that is only a controller leads nothing.
+// targetBroker returns the target of a fault, for [Fault.runningLeader]. If it is only a controller,
+// the result is a broker.
 func targetBroker(s *injection) *Node {
 	if !s.node.isBroker() {
 		return otherBroker(s)
