@@ -129,7 +129,7 @@ func (cb *clusterBroker) register(ctx context.Context, o serviceOptions) error {
 	if err := b.listen(ctx); err != nil {
 		return err
 	}
-	cb.dirs.noteLastRun(cb.observer.Image())
+	cb.dirs.syncs.noteLastRun(cb.observer.Image())
 	if err := cb.lifecycle.Register(ctx, b.listeners.Clients().Endpoints()); err != nil {
 		return err
 	}

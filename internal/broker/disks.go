@@ -29,8 +29,7 @@ type disks struct {
 	online []func(partitions []kafka.TopicPartition)
 
 	broker brokerLifecycle // set before the node is ready
-	// lastEpoch is the epoch of the broker's last registration before this run. It is set before the logs are loaded.
-	lastEpoch int64
+	syncs  syncRecorder
 	// crashed is set if the loaded logs were not shut down cleanly.
 	crashed atomic.Bool
 }
@@ -59,14 +58,15 @@ func (noLifecycle) AnnounceCordoned() {}
 // openDisks locks the directories by calling the open function. Set replicated if other brokers may have replicas of
 // the logs.
 func openDisks(b *baseNode, open func(ownership.Options) (*ownership.Dirs, error), replicated bool) (*disks, error) {
-	d := &disks{base: b, broker: noLifecycle{}, lastEpoch: checkpoint.UnknownBrokerEpoch}
+	d := &disks{base: b, broker: noLifecycle{}}
+	d.syncs = syncRecorder{dirs: d, lastEpoch: checkpoint.UnknownBrokerEpoch}
 	c := b.config()
 	storage := logdir.Options{FS: b.opts.FS, Dirs: c.LogDirs, Settings: settings.Directories(c), Replicated: replicated,
 		Clock: b.opts.Clock, Rand: rand.Uint64, NewID: ids.New, Scheduler: b.scheduler,
 		Logger: b.loggers.Logger(loggers.LogDir), Files: b.files, Pages: b.pages, Metrics: &b.logMetrics,
 		Memory: b.decompression, BatchMemory: b.storedBatches, AcceptLost: b.opts.AcceptLostLogs, Tier: b.tiers.ForLogs(),
 		Offline: d.directoryFailed, Online: d.directoryOnline, Pause: d.pause, GroupCommit: true,
-		LastBrokerEpoch: func() int64 { return d.lastEpoch }}
+		LastBrokerEpoch: func() int64 { return d.syncs.lastEpoch }, SyncsBegan: d.syncs.recordSoon}
 	var err error
 	d.Dirs, err = open(ownership.Options{Storage: storage, MetadataDir: c.MetadataLogDir, NodeID: c.NodeID,
 		ClusterID: b.opts.ClusterID, AcceptStrays: b.opts.AcceptStrays, Log: b.log})

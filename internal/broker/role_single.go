@@ -85,7 +85,7 @@ func (r *singleRole) start(ctx context.Context) (err error) {
 		Replicas: r.service.replicas, Ready: r.ready.Load, Scheduler: r.scheduler, Log: r.log})
 	r.dirs.broker = r.node
 
-	r.dirs.noteLastRun(r.quorum.Image())
+	r.dirs.syncs.noteLastRun(r.quorum.Image())
 	if err := r.dirs.load(ctx, r.quorum.Image); err != nil {
 		return err
 	}

@@ -172,7 +172,7 @@ func (s *brokerService) reconfigure() {
 func (s *brokerService) scheduleHighWatermarks() {
 	interval := s.base.config().ReplicaHighWatermarkCheckpointInterval
 	s.base.scheduler.Every(interval, interval, s.replicas.CheckpointHighWatermarks)
-	s.base.scheduler.Every(0, interval, func() { s.dirs.recordSyncedLogs(s.applied.Load()) })
+	s.dirs.syncs.start(s.applied.Load, interval)
 }
 
 // startTiering starts uploading and deleting remote segments. Call it after serve. inSession is nil on a single

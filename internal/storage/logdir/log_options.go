@@ -15,9 +15,14 @@ import (
 // startup. whole is nil if a sync of the log directory's file system does not cover the log.
 func (m *Manager) logOptions(f foundDir, whole vfs.Whole, a Assignment) commitlog.Options {
 	settings := m.settings()
-	// The callbacks live as long as the log, so they capture only these two values and not all of f.
+	// The callbacks live as long as the log, so they capture only these values and not all of f.
 	d := f.dir
 	tp := f.tp
+	syncs := m.newSyncWatcher(a.Config.FlushMessages == 1)
+	changed := func(log *commitlog.Log, found segment.Finding) {
+		syncs.logChanged(log)
+		m.logChanged(d, log, found)
+	}
 	o := commitlog.Options{
 		FS: m.opts.FS, Dir: f.path(), Topic: f.tp.Topic, Partition: f.tp.Partition, TopicID: a.TopicID, Config: a.Config,
 		Clock: m.opts.Clock, Rand: m.opts.Rand, Logger: m.opts.Logger,
@@ -31,7 +36,7 @@ func (m *Manager) logOptions(f foundDir, whole vfs.Whole, a Assignment) commitlo
 		Save:                   func() { m.saveOffsets(d) },
 		Tier:                   m.opts.Tier,
 		Metrics:                m.opts.Metrics,
-		Changed:                func(log *commitlog.Log, found segment.Finding) { m.logChanged(d, log, found) },
+		Changed:                changed,
 		DeferChecks:            true,
 		Memory:                 m.opts.Memory,
 		BatchMemory:            m.opts.BatchMemory,

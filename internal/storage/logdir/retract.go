@@ -49,11 +49,11 @@ func (m *Manager) checkpointFiles(d *directory) []checkpointFile {
 // retractFor makes sure that no checkpoint entry exceeds the true value for one log. If log is nil, the partition is
 // about to be created in this directory, and must have no entry at all.
 func (m *Manager) retractFor(d *directory, tp kafka.TopicPartition, log *commitlog.Log) error {
-	d.checkpointMu.Lock()
-	defer d.checkpointMu.Unlock()
 	if err := m.retractSynced(d, tp, log); err != nil {
 		return err
 	}
+	d.checkpointMu.Lock()
+	defer d.checkpointMu.Unlock()
 	for _, f := range m.checkpointFiles(d) {
 		offset, found, err := f.entry(tp)
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/format/layout"
@@ -18,9 +19,8 @@ import (
 // A log may be added at any time, but must be removed before its first append with another config. Kafka and older
 // releases do not maintain the file. They register the broker before they append, however, so the file is valid only if
 // it has the broker epoch of the last registration.
-//
-// The writers hold directory.checkpointMu.
 type syncedLogs struct {
+	mu          locks.Mutex // serializes the writers; it is taken before Manager.mu
 	fs          vfs.FS
 	name        string
 	brokerEpoch int64
@@ -94,6 +94,7 @@ func (s *syncedLogs) write(brokerEpoch int64, partitions partitionSet) error {
 func syncsEachAppend(log *commitlog.Log) bool { return log.Config().FlushMessages == 1 }
 
 // RecordSyncedLogs brings each directory's list of synced logs up to date. brokerEpoch is that of the current run.
+// Load must have completed.
 //
 // A log is added only if inSync reports that it has all committed records. Otherwise it may have lost some in a crash
 // before the config was set, and would then look complete in an election.
@@ -106,8 +107,8 @@ func (m *Manager) RecordSyncedLogs(brokerEpoch int64, inSync func(kafka.TopicPar
 				flushed[log] = true
 			}
 		}
-		d.checkpointMu.Lock()
-		defer d.checkpointMu.Unlock()
+		d.syncedLogs.mu.Lock()
+		defer d.syncedLogs.mu.Unlock()
 		partitions := partitionSet{}
 		for tp, log := range m.onlineLogs(d) {
 			if d.syncedLogs.all()[tp] || flushed[log] && syncsEachAppend(log) {
@@ -118,11 +119,35 @@ func (m *Manager) RecordSyncedLogs(brokerEpoch int64, inSync func(kafka.TopicPar
 	})
 }
 
+// syncWatcher calls Options.SyncsBegan when one log begins to sync each append.
+type syncWatcher struct {
+	began   func()
+	syncing atomic.Bool
+}
+
+func (m *Manager) newSyncWatcher(syncing bool) *syncWatcher {
+	w := &syncWatcher{began: m.opts.SyncsBegan}
+	w.syncing.Store(syncing)
+	return w
+}
+
+func (w *syncWatcher) logChanged(log *commitlog.Log) {
+	syncing := syncsEachAppend(log)
+	if before := w.syncing.Swap(syncing); syncing && !before && w.began != nil {
+		w.began()
+	}
+}
+
 // retractSynced removes a partition from the list if its next append will not be synced, or if log is nil because a new
-// log will replace it. One write also removes all others to which that applies. The caller holds d.checkpointMu.
+// log will replace it. One write also removes all others to which that applies.
 func (m *Manager) retractSynced(d *directory, tp kafka.TopicPartition, log *commitlog.Log) error {
+	if log == nil && !d.syncedLogs.all()[tp] || log != nil && syncsEachAppend(log) {
+		return nil
+	}
+	d.syncedLogs.mu.Lock() // waits for a writer that has seen the previous config
+	defer d.syncedLogs.mu.Unlock()
 	listed := d.syncedLogs.all()
-	if !listed[tp] || log != nil && syncsEachAppend(log) {
+	if !listed[tp] {
 		return nil
 	}
 	partitions := partitionSet{}
