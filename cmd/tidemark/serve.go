@@ -179,7 +179,7 @@ func serveCommand(env *cli.Env) *cobra.Command {
 	f.BoolVar(&o.acceptStrays, "accept-strays", false,
 		"rename partition directories that are not in the metadata to *-stray instead of refusing to start")
 	f.BoolVar(&o.acceptLostLogs, "accept-lost-logs", false,
-		"start once without log directories that are permanently lost, and recreate their partitions empty")
+		"start once without log or partition directories that are permanently lost, and recreate the partitions empty")
 	f.StringVar(&o.level, "log-level", "info", "lowest level to log to stderr: debug, info, warn or error")
 	f.StringVar((*string)(&o.format), logFormatFlag, "",
 		"`format` of the lines on stderr: text or json (default $"+logformat.Variable+", or else text)")

@@ -49,7 +49,8 @@ type Options struct {
 	// AcceptStrays allows partition directories that are not in the metadata to be renamed to *-stray. Without it, they
 	// prevent startup on a controller, and on a node whose log directories were last used by another program.
 	AcceptStrays bool
-	// AcceptLostLogs recreates partitions as empty if their log directory is not online at startup.
+	// AcceptLostLogs recreates partitions as empty if their directory is missing, or their log directory is not online
+	// at startup.
 	AcceptLostLogs bool
 	// ForTests makes a single node create the offsets topic during startup, so that the first consumer need not retry.
 	// It also removes the warning that the default admin port is taken.

@@ -17,8 +17,8 @@ import (
 	"tidemark/test/harness/brokertest"
 )
 
-// When startup recreates a partition, it logs how many records were expected.
-func TestMissingPartitionIsNamed(t *testing.T) {
+// An empty log would use the offsets again. A partition that was empty has lost nothing.
+func TestMissingPartitionStaysOfflineUntilItsLossIsAccepted(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
 	b := brokertest.Start(t, dir, nil)
@@ -36,15 +36,19 @@ func TestMissingPartitionIsNamed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	_, log := brokertest.StartLogged(t, broker.Options{Properties: map[string]string{"log.dirs": dir}})
-	lines := regexp.MustCompile(`level=WARN msg="a partition directory is missing.*`).FindAllString(log, -1)
-	if len(lines) != 1 || !strings.HasSuffix(lines[0], "partition=full-0 dir="+dir+
-		" expected_records=7 expected_end_offset=7") {
-		t.Errorf("got %q, want one line about full-0", lines)
-	}
-	_, log = brokertest.StartLogged(t, broker.Options{Properties: map[string]string{"log.dirs": dir}})
-	if strings.Contains(log, "missing") {
-		t.Errorf("the next start warns again:\n%s", log)
+	for i, accept := range []bool{false, false, true, false} {
+		b, log := brokertest.StartLogged(t, broker.Options{Properties: map[string]string{"log.dirs": dir},
+			AcceptLostLogs: accept})
+		lines := regexp.MustCompile(`msg="partition is (offline|recreated).*`).FindAllString(log, -1)
+		named := len(lines) == 1 &&
+			strings.HasSuffix(lines[0], "partition=full-0 dir="+dir+" expected_records=7 expected_end_offset=7")
+		if i < 3 && !named || i == 3 && lines != nil {
+			t.Errorf("start %d logged %q", i, lines)
+		}
+		if _, err := os.Stat(filepath.Join(dir, "full-0")); (err == nil) != (i >= 2) {
+			t.Errorf("start %d: the partition directory gives %v", i, err)
+		}
+		brokertest.Stop(t, b)
 	}
 }
 

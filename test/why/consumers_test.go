@@ -58,6 +58,17 @@ var obstacles = []scenario{
 		w.writeAged(5000, day, day, day, 0)
 		w.whileStopped(func() { w.edit(w.file(0, either(w, layout.Log, layout.TimeIndex)), flipMiddle) })
 	}},
+	{"missing-segment", "Consumers of orders-0 stop at offset 0", both, func(w *fixture) {
+		w.create(1)
+		w.writeAged(1000, 0, 0, 0)
+		w.whileStopped(func() {
+			name := w.file(0, layout.Log)
+			w.must(os.Truncate(name, 0))
+			if either(w, false, true) {
+				w.must(os.Remove(name))
+			}
+		})
+	}},
 	{"offline-partition", "Partition orders-0 is offline", both, func(w *fixture) {
 		w.create(2)
 		w.writeAged(10, 0)

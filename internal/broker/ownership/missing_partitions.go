@@ -1,42 +1,27 @@
 package ownership
 
 import (
-	"tidemark/internal/human"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/logdir"
 )
 
-// WarnOfMissing logs the partitions that existed before but that this startup has to recreate, because their
-// directories were removed or a disk was replaced.
-func (ds *Dirs) WarnOfMissing(image *metadata.Image) {
-	node := ds.node
-	missing := 0
+// KeepMissingOffline keeps a single node from recreating the partitions whose directories were removed. Call it after
+// the logs are loaded.
+func (ds *Dirs) KeepMissingOffline(image *metadata.Image) {
+	var absent []logdir.NewPartition
 	for topic := range image.Topics() {
 		for id, p := range topic.Partitions() {
-			directory, here := p.Directory(node)
-			if !here || p.LeaderEpoch == 0 { // at epoch 0 the directory may not have been created yet
-				directory = kafka.ZeroUUID
-			}
-			tp := kafka.TopicPartition{Topic: topic.Name, Partition: id}
-			lost, found := ds.logs.FindMissing(tp, directory)
-			if !found || lost.End == 0 {
+			n := logdir.NewPartition{Partition: kafka.TopicPartition{Topic: topic.Name, Partition: id}}
+			if _, err := ds.logs.Log(n.Partition); err == nil {
 				continue
 			}
-			if missing++; missing > human.MaxListed {
-				continue
+			// At epoch 0 the partition directory may not have been created yet.
+			if directory, _ := p.Directory(ds.node); p.LeaderEpoch > 0 && !directory.Reserved() {
+				n.Directory = directory
 			}
-			fields := []any{"partition", tp.String(), "dir", lost.Dir}
-			// A negative end offset means that it is unknown.
-			if lost.End > 0 {
-				fields = append(fields, "expected_records", lost.Records, "expected_end_offset", lost.End)
-			} else {
-				fields = append(fields, "expected_records", "unknown")
-			}
-			ds.log.Warn("a partition directory is missing, so the partition is recreated as empty; if you have a copy of the "+
-				"directory, stop the broker and put it back", fields...)
+			absent = append(absent, n)
 		}
 	}
-	if missing > human.MaxListed {
-		ds.log.Warn("more partition directories are missing", "partitions", missing-human.MaxListed)
-	}
+	ds.logs.KeepMissingOffline(absent)
 }

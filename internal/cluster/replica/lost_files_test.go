@@ -182,7 +182,7 @@ func TestLossAboveTheHighWatermarkCounts(t *testing.T) {
 
 // A replica keeps its later records and finds its holes again at every startup, even as the leader. They become a part
 // of the log when no other replica is left.
-func TestHolesLastWhileThereAreOtherReplicas(t *testing.T) {
+func TestHolesOutlastTheOtherReplicas(t *testing.T) {
 	for _, c := range losses {
 		if c.atEnd {
 			continue
@@ -208,24 +208,32 @@ func TestHolesLastWhileThereAreOtherReplicas(t *testing.T) {
 			alone := p.State()
 			alone.Replicas = []int32{1}
 			w.must(p.apply(alone))
-			w.must(w.stop(1, true).survey(false))
+			if !p.log.HasHoles() || w.stop(1, true).survey(false) == nil {
+				t.Error("the only replica has accepted the loss")
+			}
 		})
 	}
 }
 
-// A replica without others keeps the rules of a single node.
+// A replica without others keeps the rules of a single node: it stays online, and only the lost offsets fail.
 func TestSoleReplicaReusesNoOffset(t *testing.T) {
 	for _, c := range losses {
 		_, f := stopWithSegments(t, true)
 		c.lose(f)
-		if err := f.survey(true); (err != nil) != c.atEnd {
+		if err := f.survey(true); err != nil && !strings.HasSuffix(err.Error(), "has no segment") {
 			t.Errorf("%s: the survey says %v", c.name, err)
 		}
 		log, err := commitlog.Open(commitlog.Options{FS: f.disk, Files: filecache.New(f.disk, 100), Dir: "/data/a-0",
-			Topic: "a", Config: f.w.config.Log, Replicated: true, Sole: true, Clean: true, RecoveryPoint: 38 * 5})
+			Topic: "a", Config: f.w.config.Log, Replicated: true, Sole: true, FindHoles: true, Clean: true,
+			RecoveryPoint: 38 * 5})
 		f.w.must(err)
 		if end := log.EndOffset(); end != 38*5 {
 			t.Errorf("%s: the log ends at %d", c.name, end)
+		}
+		_, _, err = new(scrub.Scrubber).Step(log, 1<<30, scrub.Options{})
+		f.w.must(err)
+		if _, found := log.FirstCorruption(); !found && !strings.HasPrefix(c.name, "repaired") {
+			t.Errorf("%s: reads skip the lost offsets", c.name)
 		}
 	}
 }

@@ -30,7 +30,7 @@ func (p *Partition) describeLog(checkpointed int64, synced bool) *controller.Rep
 		HighWatermark: p.hw.Load(), StartOffset: new(p.log.StartOffset()),
 		PromisesSync: synced || p.log.Config().FlushMessages <= 1, AppendsSynced: synced}
 	// A crash cannot shorten a synced log below its checkpointed high watermark, so such a log has lost records.
-	l.Incomplete = p.log.HasHoles() || l.PromisesSync && l.EndOffset < checkpointed
+	l.Incomplete = p.log.HasHoles() && p.log.HasPeers() || l.PromisesSync && l.EndOffset < checkpointed
 	epochs := p.log.Epochs()
 	for _, e := range epochs[max(len(epochs)-maxReportedEpochs, 0):] {
 		if e.StartOffset < l.EndOffset {

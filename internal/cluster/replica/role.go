@@ -72,9 +72,6 @@ func (p *Partition) takeRole(before, s State) error {
 	if before.Leader != p.nodeID {
 		p.ledSince = s.LeaderEpoch
 	}
-	if len(s.Replicas) == 1 {
-		p.log.AcceptHoles() // no other replica could fill them
-	}
 	if newEpoch {
 		p.mayLackRecords = p.log.HasHoles()
 		if err := p.log.NoteEpoch(s.LeaderEpoch); err != nil {

@@ -35,6 +35,7 @@ const (
 var causes = []cause{
 	{"damaged-batch", "Corrupt record batch", Consumers, deep,
 		[]rule{eachOffset(stuckAtCorruption), eachReplica(corruptBatch)}},
+	{"missing-segment", "Segment files are missing", Consumers, deep, []rule{eachReplica(missingSegments)}},
 	{"repair-needs-space", "Repair is waiting for disk space", Consumers, deep, []rule{eachReplica(repairNeedsSpace)}},
 	{"missing-object", "Remote segment is missing from object storage", Consumers, quick, []rule{failedReads(true)}},
 	{"remote-read-fails", "Reads from object storage are failing", Consumers, quick,

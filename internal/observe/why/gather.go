@@ -19,6 +19,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/selfheal"
 	"tidemark/internal/storage/logdir"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -53,6 +54,8 @@ type unreadPartition struct {
 	known partition      // facts available without reading the log
 	log   *commitlog.Log // set only on a running broker
 	bytes int64
+	// findMissing is set only without a running broker.
+	findMissing func(target.Target) []selfheal.OffsetSpan
 }
 
 func newGatherer(fsys vfs.FS, q Question, now time.Time) *gatherer {
@@ -197,9 +200,13 @@ func (g *gatherer) readPartitions(ctx context.Context, all []unreadPartition,
 			sampleBytes = max(sampleBytes, (budget-g.summary.BytesRead)/selectedLeft)
 			selectedLeft--
 		}
+		var missing []selfheal.OffsetSpan
+		if c.findMissing != nil {
+			missing = c.findMissing(c.Target)
+		}
 		profile, err := inspect.ReadProfile(ctx, g.fs, c.Target, inspect.ProfileOptions{
 			Config: c.known.config, Log: c.log, Memory: g.memory, InUse: g.inUse[c.LogDir], NowMs: g.nowMs,
-			WrittenMs: g.runningMs, Offsets: positions[tp],
+			WrittenMs: g.runningMs, Offsets: positions[tp], Missing: missing,
 			SampleBytes: sampleBytes})
 		switch {
 		case ctx.Err() != nil:

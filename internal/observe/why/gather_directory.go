@@ -182,6 +182,7 @@ func (g *diskGatherer) findMissingDirs(dir string) {
 }
 
 func (g *diskGatherer) candidates() (all []unreadPartition) {
+	findMissing := g.disk.Settings.MissingRanges()
 	for _, t := range g.disk.Targets {
 		switch {
 		case t.State != layout.Live || t.IsMetadata():
@@ -196,7 +197,7 @@ func (g *diskGatherer) candidates() (all []unreadPartition) {
 			if topic := g.image.Topic(t.Topic); topic != nil && topic.Partition(t.Partition) != nil {
 				p.mayLag = len(topic.Partition(t.Partition).Replicas) > 1
 			}
-			all = append(all, unreadPartition{Target: t, known: p})
+			all = append(all, unreadPartition{Target: t, known: p, findMissing: findMissing})
 		}
 	}
 	return all

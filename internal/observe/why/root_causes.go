@@ -10,9 +10,10 @@ import (
 // group.
 var symptomOf = map[string][]string{
 	"full-index": {"small-segments"},
-	"never-commits": {"damaged-batch", "acl", "record-too-large", "rebalance-loop", "stale-static-member",
-		"recreated-topic", "offset-deleted", "offsets-expired", "stuck-offset"},
-	"stuck-offset":     {"damaged-batch", "acl", "record-too-large", "rebalance-loop", "recreated-topic"},
+	"never-commits": {"damaged-batch", "missing-segment", "acl", "record-too-large", "rebalance-loop",
+		"stale-static-member", "recreated-topic", "offset-deleted", "offsets-expired", "stuck-offset"},
+	"stuck-offset": {"damaged-batch", "missing-segment", "acl", "record-too-large", "rebalance-loop",
+		"recreated-topic"},
 	"consumer-lag":     {"no-members", "slow-consumer"},
 	"unstable-group":   {"streams-not-ready"},
 	"no-members":       {"rebalance-loop"},

@@ -83,6 +83,8 @@ func (cs *clusterState) cleanerObstacle(p *partition, d dirtyStats) (reason stri
 			[]adviceStep{say("Fix that error and restart the broker.")}
 	case p.OpenTxn != nil && inactive(p.OpenTxn.FirstOffset):
 		return cs.overdueTxn(p)
+	case len(p.Missing) > 0:
+		return "segment files are missing", cs.repairAdvice(p, p.Missing[0].First)
 	case p.CorruptAt >= p.cleanedTo && inactive(p.CorruptAt):
 		return fmt.Sprintf("the batch at offset %d is corrupt", p.CorruptAt), cs.repairAdvice(p, p.CorruptAt)
 	case p.Future != nil && inactive(p.Future.Offset) && d.cleanable < d.dirty:

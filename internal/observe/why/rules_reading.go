@@ -10,6 +10,7 @@ import (
 	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/selfheal"
 )
 
 // These rules find what keeps a consumer from reading its next record.
@@ -45,7 +46,7 @@ func (cs *clusterState) repairAdvice(p *partition, offset int64) []adviceStep {
 }
 
 func stuckAtCorruption(cs *clusterState, g *group.Status, c group.Committed, p *partition) *Finding {
-	if next := p.Next[c.Offset]; next.Corrupt {
+	if next := p.Next[c.Offset]; next.Corrupt && !p.isMissing(next.Offset) {
 		return newFinding(Error, "Group %q is stuck in %s because the batch at offset %d is corrupt.",
 			g.ID, p, next.Offset).recommend(cs.repairAdvice(p, next.Offset)...)
 	}
@@ -53,7 +54,7 @@ func stuckAtCorruption(cs *clusterState, g *group.Status, c group.Committed, p *
 }
 
 func corruptBatch(cs *clusterState, p *partition) *Finding {
-	if p.CorruptAt < 0 {
+	if p.CorruptAt < 0 || p.isMissing(p.CorruptAt) {
 		return nil
 	}
 	if p.isCoordinatorState() {
@@ -62,6 +63,24 @@ func corruptBatch(cs *clusterState, p *partition) *Finding {
 	}
 	return newFinding(Error, "Consumers of %s stop at offset %d because the batch there is corrupt.", p, p.CorruptAt).
 		recommend(cs.repairAdvice(p, p.CorruptAt)...)
+}
+
+func (p *partition) isMissing(offset int64) bool {
+	return slices.ContainsFunc(p.Missing, selfheal.OffsetSpan{First: offset, Last: offset}.Overlaps)
+}
+
+func missingSegments(cs *clusterState, p *partition) *Finding {
+	if len(p.Missing) == 0 {
+		return nil
+	}
+	f := newFinding(Error, "Consumers of %s stop at offset %d because segment files were removed or shortened. The "+
+		"offsets %s are missing.", p, p.Missing[0].First, selfheal.FormatSpans(p.Missing))
+	if p.replicated {
+		return f.recommend(cs.repairAdvice(p, p.Missing[0].First)...)
+	}
+	return f.recommend(say("If you have a copy of the files, stop the broker and put them back into "+p.dir+"."),
+		suggest("Otherwise give up those offsets while Tidemark is running. This shows what would be lost, and changes "+
+			"nothing:", cs.toolCommand("cluster accept-loss").Flag("--topic", p.Topic).Flag("--partition", p.Partition)))
 }
 
 // overdueTxn describes the oldest open transaction of a partition and how to end it. The description is "" if there is

@@ -27,7 +27,7 @@ func offlinePartitions(cs *clusterState, add func(*Finding)) {
 		for _, p := range n.Unusable {
 			if !n.hasFailedDisk() || cs.offsets(p.Topic, p.Partition) == nil { // otherwise another replica leads it
 				report(unavailablePartition{p.Topic, p.Partition, fmt.Sprintf("broker %d cannot use its log (%s)", n.ID, p.Offline),
-					"Repair or mount the disk, or free space on it; the broker's log shows the error."})
+					"Repair or mount the disk, free space on it, or put missing files back; the broker's log shows the error."})
 			}
 		}
 	}

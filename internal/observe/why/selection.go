@@ -37,6 +37,7 @@ type partitionFilter func(kafka.TopicPartition) bool
 var otherAreas = map[string][]Area{
 	"controller-unreachable": {Controllers},
 	"offline-directory":      {Disks},
+	"missing-segment":        {Disks, Lookups},
 	"damaged-batch":          {Disks, Lookups},
 	"repair-needs-space":     {Disks},
 	"offline-partition":      {Producers, Lookups},

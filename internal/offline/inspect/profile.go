@@ -15,6 +15,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/format/producerstate"
+	"tidemark/internal/storage/integrity/selfheal"
 	"tidemark/internal/storage/search/logsearch"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -39,6 +40,8 @@ type Profile struct {
 	Future      *commitlog.TimestampOffset // the first record with a timestamp in the future
 	OpenTxn     *OldestTxn
 	CorruptAt   int64 `json:"DamagedAt"` // the lowest corrupt offset that was found, or -1
+	// Missing lists the offsets whose segment files were removed or shortened.
+	Missing []selfheal.OffsetSpan `json:",omitempty"`
 
 	MissingIndexes     []string // file names
 	CutFiles, CutBytes int64
@@ -63,9 +66,10 @@ type ProfileOptions struct {
 	Memory      record.Memory  // may be nil
 	InUse       bool           // a broker is writing the active segment
 	NowMs       int64
-	WrittenMs   int64   // the last time at which a broker is known to have run
-	SampleBytes int64   // how much of the log to read
-	Offsets     []int64 // consumer offsets, for Profile.Backlog
+	WrittenMs   int64                 // the last time at which a broker is known to have run
+	SampleBytes int64                 // how much of the log to read
+	Offsets     []int64               // consumer offsets, for Profile.Backlog
+	Missing     []selfheal.OffsetSpan // what the files show, if Log is nil
 }
 
 // ReadProfile examines a partition. Errors come from the disk or from ctx.
@@ -108,7 +112,23 @@ func ReadProfile(ctx context.Context, fsys vfs.FS, t target.Target, o ProfileOpt
 	if offset, found := p.log.FirstCorruption(); found {
 		p.noteCorruption(offset)
 	}
+	p.listMissing()
 	return new(p.Profile), nil
+}
+
+func (p *profiler) listMissing() {
+	p.Missing = p.o.Missing
+	if p.o.Log == nil {
+		return
+	}
+	for _, h := range p.o.Log.Holes() {
+		h.First = max(h.First, p.Start)
+		if n := len(p.Missing); n > 0 && p.Missing[n-1].Last+1 == h.First {
+			p.Missing[n-1].Last = h.Last
+		} else if h.First <= h.Last {
+			p.Missing = append(p.Missing, h.OffsetSpan)
+		}
+	}
 }
 
 type profiler struct {

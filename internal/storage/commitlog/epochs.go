@@ -96,7 +96,7 @@ func (l *loader) trimEpochsAtOpen(end int64) error {
 	canWait := (l.o.Clean || l.o.SyncFollows) && !l.epochs.Dirty()
 	trimmedEnd := l.epochs.TruncateFromEnd(end)
 	start := l.o.StartOffset
-	if l.o.Replicated || l.o.Config.MayHaveBeenTiered() {
+	if l.o.Replicated || l.o.FindHoles || l.o.Config.MayHaveBeenTiered() {
 		start = l.StartOffset() // otherwise the next startup would treat deleted records as lost or remote
 	}
 	trimmedStart := l.epochs.TruncateFromStart(start)

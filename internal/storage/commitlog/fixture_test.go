@@ -34,6 +34,7 @@ type testLog struct {
 	start         int64
 	tier          RemoteLogSource
 	replicated    bool
+	sole          bool // the only replica of a broker's partition
 	buildIndexes  func(task func())
 	point         int64 // recovery point in the checkpoint
 	highWatermark int64 // in the checkpoint
@@ -134,7 +135,8 @@ func (w *testLog) open() error {
 		SyncAll: syncAll, SyncAllMinFiles: w.many, FlushSlots: w.flushSlots,
 		FS: w.fs, Dir: testDir, Topic: "t", Config: w.cfg, Clock: w.clock, TopicID: kafka.UUID{1},
 		TimeStepsMinBytes: w.stepsMinBytes, RecoveryPoint: w.point, StartOffset: w.start,
-		AppendsSynced: w.cfg.FlushMessages == 1, Clean: w.clean, HighWatermark: w.highWatermark, Tier: w.tier, Replicated: w.replicated,
+		Clean: w.clean, HighWatermark: w.highWatermark, Tier: w.tier, Replicated: w.replicated,
+		AppendsSynced: w.cfg.FlushMessages == 1, Sole: w.sole, FindHoles: w.sole,
 		Save:  func() { w.point = w.log.RecoveryPoint() },
 		Files: filecache.New(w.fs, 4), Pages: index.NewCache(64 << 10),
 		After: func(_ time.Duration, task func()) { w.later = append(w.later, task) }, Logger: w.logger,
@@ -144,7 +146,7 @@ func (w *testLog) open() error {
 		return err
 	}
 	w.log, w.clean = l, false
-	l.Attach(Role{Leads: true, HasPeers: w.replicated})
+	l.Attach(Role{Leads: true, HasPeers: w.replicated && !w.sole})
 	l.UpdateHighWatermark(l.EndOffset())
 	return nil
 }

@@ -12,8 +12,8 @@ import (
 )
 
 // CheckIntact returns an error if the log in a directory has certainly lost records, or cannot be read. The known
-// argument holds the facts stored outside that directory. If o.Sole is set, only the end of the log is checked, because
-// no other replica could supply lost records. CheckIntact changes nothing on disk.
+// argument holds the facts stored outside that directory. If o.Sole is set, any segment is enough: no other replica
+// could supply lost records, so the log marks them as holes when it is opened. CheckIntact changes nothing on disk.
 func CheckIntact(o Options, known dataloss.Log) error {
 	o.StartOffset = known.StartOffset
 	r := newOffline(o)
@@ -24,7 +24,7 @@ func CheckIntact(o Options, known dataloss.Log) error {
 		return err
 	case highest < 0:
 		return fmt.Errorf("%s has no segment", r.Dir())
-	case highest >= requiredEnd && o.Sole:
+	case o.Sole:
 		return nil
 	case highest >= requiredEnd:
 		requiredEnd = 0
@@ -33,27 +33,25 @@ func CheckIntact(o Options, known dataloss.Log) error {
 	if err != nil {
 		return err
 	}
-	if !o.Sole {
-		known.Segments = found.logs
-		known.Snapshots = found.snapshots
-		known.Others = found.others
-		if !known.Clean { // the controller expects lost records after a crash, so those discarded earlier change nothing
-			known.Others = slices.DeleteFunc(slices.Clone(known.Others), r.marksDiscardedHole)
-		}
-		if epochs, err := checkpoint.OpenLeaderEpochs(r.o.FS, r.path(checkpoint.LeaderEpochFile)); err == nil {
-			known.Epochs = epochs.Entries()
-		} else if !errors.As(err, new(*checkpoint.MalformedError)) {
-			return err
-		}
-		switch h, err := r.findHoles(&known); {
-		case err != nil:
-			return err
-		case h != nil:
-			return fmt.Errorf("%s is missing records starting at offset %d", r.Dir(), h.first)
-		}
-		if end := known.End(); end.Certain { // a follower learns of a commit late, so every record counts
-			requiredEnd = end.Offset
-		}
+	known.Segments = found.logs
+	known.Snapshots = found.snapshots
+	known.Others = found.others
+	if !known.Clean { // the controller expects lost records after a crash, so those discarded earlier change nothing
+		known.Others = slices.DeleteFunc(slices.Clone(known.Others), r.marksDiscardedHole)
+	}
+	if epochs, err := checkpoint.OpenLeaderEpochs(r.o.FS, r.path(checkpoint.LeaderEpochFile)); err == nil {
+		known.Epochs = epochs.Entries()
+	} else if !errors.As(err, new(*checkpoint.MalformedError)) {
+		return err
+	}
+	switch h, err := r.findHoles(&known); {
+	case err != nil:
+		return err
+	case h != nil:
+		return fmt.Errorf("%s is missing records starting at offset %d", r.Dir(), h.first)
+	}
+	if end := known.End(); end.Certain { // a follower learns of a commit late, so every record counts
+		requiredEnd = end.Offset
 	}
 	last := len(found.logs) - 1
 	if requiredEnd <= found.logs[last] {

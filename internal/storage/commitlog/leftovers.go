@@ -162,12 +162,10 @@ func (r *Reader) swapRange(swaps []string) (from, to int64, err error) {
 
 // removeOrphans removes index files, timestamp summaries and key indexes that have no .log file. It returns their base
 // offsets.
-func (l *loader) removeOrphans(found *dirListing) (bases []int64, _ error) {
-	for base, present := range found.present {
-		if _, ok := slices.BinarySearch(found.logs, base); ok {
-			continue
-		}
-		bases = append(bases, base)
+func (l *loader) removeOrphans(found *dirListing) ([]int64, error) {
+	bases := found.orphans()
+	for _, base := range bases {
+		present := found.present[base]
 		for kind, bit := range ownKinds { // Kafka leaves them behind when it deletes a segment
 			if present&bit == 0 {
 				continue

@@ -57,6 +57,16 @@ func (r *Reader) list() (*dirListing, error) {
 	return found, err
 }
 
+// orphans returns the base offsets of the indexes that have no .log file.
+func (found *dirListing) orphans() (bases []int64) {
+	for base := range found.present {
+		if _, hasLog := slices.BinarySearch(found.logs, base); !hasLog {
+			bases = append(bases, base)
+		}
+	}
+	return bases
+}
+
 func (r *Reader) openSegments(found *dirListing) []*segment.Segment {
 	out := make([]*segment.Segment, len(found.logs), len(found.logs)+1)
 	for i := range found.logs {

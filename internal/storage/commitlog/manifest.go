@@ -14,9 +14,11 @@ import (
 func (l *loader) openManifest(known *dataloss.Log) error {
 	if !l.o.Replicated {
 		if slices.Contains(known.Others, layout.ManifestFile) {
-			return l.manifest.Remove(l.o.FS, l.Dir())
+			if err := l.manifest.Remove(l.o.FS, l.Dir()); err != nil {
+				return err
+			}
 		}
-		return nil
+		return l.saveManifest()
 	}
 	if err := l.checkFirstDirty(); err != nil {
 		return err
@@ -80,7 +82,7 @@ func (l *loader) checkFirstDirty() error {
 // the hole markers that are no longer needed. The caller holds flushMu.
 func (l *Log) saveManifest(replaced ...*segment.Segment) error {
 	if !l.o.Replicated {
-		return nil
+		return l.removeUnusedMarkers()
 	}
 	v := l.view.Load()
 	l.manifest.NoteDurable(l.RecoveryPoint())
@@ -106,7 +108,7 @@ func (l *Log) ListedSize(s *segment.Segment) int64 {
 
 // updateManifest is saveManifest for a caller that holds no lock.
 func (l *Log) updateManifest() error {
-	if !l.o.Replicated {
+	if !l.o.Replicated && l.env.Corruptions() == 0 { // holes count as corruption
 		return nil
 	}
 	l.flushMu.Lock()

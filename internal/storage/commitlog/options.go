@@ -62,6 +62,9 @@ type Options struct {
 	// Replicated is set for all partitions of a broker in a cluster. Sole is also set if the partition has only this
 	// replica.
 	Replicated, Sole bool
+	// FindHoles makes Open look for missing files even though no other replica has their records. It needs the true
+	// Config and checkpoint entries. Without it, such a log has only the holes that an earlier Open has marked.
+	FindHoles bool
 
 	// Tier is used only if Config.RemoteStorageEnable is set. If it is nil, nothing is known about remote storage.
 	Tier RemoteLogSource

@@ -96,11 +96,11 @@ func (l *Log) deleteSomeExpired(why Reason, now time.Time, syncedTo int64) (n in
 	found := l.countExpired(why, now, syncedTo)
 	l.renameMu.Lock()
 	var renamed []deletedfiles.Entry
-	if n, err = l.takeExpired(found); err == nil && n > 0 && l.o.Replicated {
+	if n, err = l.takeExpired(found); err == nil && n > 0 {
 		err = l.flushEpochs("delete segments of ") // leftover epochs would make the deleted records look lost
 	}
 	if err == nil {
-		if renamed, err = l.deleting.Rename(l.o.FS, l.Dir(), l.o.Replicated); err != nil {
+		if renamed, err = l.deleting.Rename(l.o.FS, l.Dir()); err != nil {
 			err = l.failUnlessFull("delete segments of "+l.name, err)
 		}
 	}

@@ -12,9 +12,11 @@ import (
 	"tidemark/internal/storage/format/layout"
 )
 
-// brokenLink is a partition that is offline because its directory was a broken link when the log directory was loaded.
+// brokenLink is a partition that is offline because its directory was a broken link, or was missing, when the log
+// directory was loaded.
 type brokenLink struct {
-	foundDir // changed only by RetryOffline, under Manager.mu
+	missing  bool // only a restart loads it, because an operator may still be copying the files back
+	foundDir      // changed only by RetryOffline, under Manager.mu
 	backoff
 }
 
@@ -50,7 +52,7 @@ func (m *Manager) checkLink(tp kafka.TopicPartition) error {
 	return nil
 }
 
-// BrokenLinks returns the partitions that are offline because of their links, sorted by path.
+// BrokenLinks returns the partitions that are offline because of their links or missing directories, sorted by path.
 func (m *Manager) BrokenLinks() (out []PartitionLocation) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -88,7 +90,7 @@ func (m *Manager) brokenLinkEntries(d *directory, loaded checkpoint.Offsets) che
 // retryLinks loads the partitions of a directory whose links can be followed again.
 func (m *Manager) retryLinks(d *directory) {
 	for _, l := range m.linksIn(d) {
-		if m.loading.Err() != nil || m.isClosed() || m.failed(d) || !l.due() {
+		if m.loading.Err() != nil || m.isClosed() || m.failed(d) || l.missing || !l.due() {
 			continue
 		}
 		if err := m.checkLinkTarget(l.foundDir); err != nil {

@@ -57,6 +57,7 @@ func (m *Manager) syncRenamed(d *directory) error {
 // detach removes a partition from the manager and renames its directory. It returns the log directory, or nil if
 // nothing was removed. The caller must sync that directory and call the cleaner's Forget.
 func (m *Manager) detach(tp kafka.TopicPartition) (*directory, error) {
+	m.forgetMissing(tp)
 	if _, err := m.Log(tp); err != nil {
 		return nil, err
 	}

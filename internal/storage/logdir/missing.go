@@ -2,43 +2,96 @@ package logdir
 
 import (
 	"errors"
+	"fmt"
+	"slices"
 
+	"tidemark/internal/human"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/integrity/dataloss"
 )
 
-// MissingPartition describes a partition whose directory has disappeared from a log directory.
-type MissingPartition struct {
-	Dir string
-	// End and Records are lower bounds for the log end offset and the number of records, taken from the checkpoint files.
-	// Both are -1 if the files have no entry.
-	End, Records int64
+// KeepMissingOffline finds the partitions of a single node whose directories have disappeared. They stay offline, like
+// broken links, because an empty log would use their offsets again. With Options.AcceptLost they are only logged. Call
+// it after [Manager.Load], with the partitions that have no log. Their Directory is zero unless a broker has
+// started or stopped since their creation.
+func (m *Manager) KeepMissingOffline(absent []NewPartition) {
+	count := 0
+	for _, n := range absent {
+		d, end := m.lastHomeOf(n)
+		// The checkpoints have no topic ids, and a crash may have come between the creation of a topic and its directory.
+		if d == nil || n.Directory == kafka.ZeroUUID && m.hasEarlierDir(n.Partition) {
+			continue
+		}
+		f := foundDir{dir: d, partitionDir: n.Partition.String(), tp: n.Partition}
+		f.broken = fmt.Errorf("%s %s", f.path(), missingAdvice)
+		fields := []any{"partition", n.Partition.String(), "dir", d.path}
+		if end > 0 {
+			fields = append(fields, "expected_records", end-d.startOffsets[n.Partition], "expected_end_offset", end)
+		}
+		if m.opts.AcceptLost {
+			m.opts.Logger.Warn("partition is recreated empty because its log is lost", fields...)
+			continue
+		}
+		m.mu.Lock()
+		m.links[f.tp] = &brokenLink{foundDir: f, missing: true}
+		m.mu.Unlock()
+		if count++; count <= human.MaxListed {
+			m.opts.Logger.Error("partition is offline: its directory "+missingAdvice, fields...)
+		}
+	}
+	if count > human.MaxListed {
+		m.opts.Logger.Error("more partition directories are missing", "partitions", count-human.MaxListed)
+	}
 }
 
-// FindMissing reports whether a partition without a log used to have one. It consults the checkpoint files and the
-// directory id that the cluster metadata assigns to the partition. Call it after [Manager.Load] and before
-// [Manager.Create] creates the partition again.
-func (m *Manager) FindMissing(tp kafka.TopicPartition, id kafka.UUID) (MissingPartition, bool) {
-	if _, err := m.Log(tp); !errors.Is(err, ErrUnknownPartition) || m.checkLink(tp) != nil || m.checkOnline(id) != nil {
-		return MissingPartition{}, false // the log exists or is offline
+// missingAdvice ends each message about a missing partition directory.
+const missingAdvice = "is missing; stop the broker and put it back, or start once with --accept-lost-logs to " +
+	"recreate the partition empty"
+
+// hasEarlierDir reports whether a crash has left the directory of a deleted or stray partition of this name.
+func (m *Manager) hasEarlierDir(tp kafka.TopicPartition) bool {
+	return slices.ContainsFunc(m.allDirs(), func(d *directory) bool {
+		if d.clean.Found || m.failed(d) {
+			return false
+		}
+		found, _ := m.listDirectory(d) // Load has reported any error
+		return slices.ContainsFunc(found, func(f foundDir) bool { return f.tp == tp })
+	})
+}
+
+// lastHomeOf returns the log directory in which a partition without a log may have had records, or nil. It also returns
+// the highest offset that the checkpoints have for it.
+func (m *Manager) lastHomeOf(n NewPartition) (home *directory, end int64) {
+	tp := n.Partition
+	if _, err := m.Log(tp); !errors.Is(err, ErrUnknownPartition) || m.checkLink(tp) != nil ||
+		m.checkOnline(n.Directory) != nil {
+		return nil, 0 // the log exists or is offline
 	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	var missing MissingPartition
 	for _, d := range m.dirs {
-		if d.failure != nil {
-			continue
-		}
-		if future := m.futures[tp]; future != nil && future.dir == d {
+		if future := m.futures[tp]; d.failure != nil || future != nil && future.dir == d {
 			continue // the checkpoint entries describe the future replica
 		}
-		in := dataloss.Dir{RecoveryPoints: d.recoveryPoints, HighWatermarks: d.highWatermarks, StartOffsets: d.startOffsets}
-		switch reached, existed := in.Existed(tp, dataloss.History{Created: d.formatted && d.meta.DirectoryID == id}); {
-		case reached.File != "":
-			return MissingPartition{Dir: d.path, End: reached.Offset, Records: reached.Offset - d.startOffsets[tp]}, true
-		case existed:
-			missing = MissingPartition{Dir: d.path, End: -1, Records: -1}
+		in := dataloss.Dir{RecoveryPoints: d.recoveryPoints, HighWatermarks: d.highWatermarks}
+		switch reached := in.Reached(tp); {
+		case reached.Certain && reached.Offset == 0 && d.clean.Found: // it was empty
+			return nil, 0
+		case reached.Certain:
+			return d, reached.Offset
+		case d.formatted && d.meta.DirectoryID == n.Directory && n.Directory != kafka.ZeroUUID &&
+			len(d.recoveryPoints)+len(d.highWatermarks) == 0:
+			home = d // the checkpoints are gone too; otherwise a full disk may have prevented its creation
 		}
 	}
-	return missing, missing.Dir != ""
+	return home, 0
+}
+
+// forgetMissing lets a new topic use the name of a deleted partition whose directory was missing.
+func (m *Manager) forgetMissing(tp kafka.TopicPartition) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if l := m.links[tp]; l != nil && l.missing {
+		delete(m.links, tp)
+	}
 }

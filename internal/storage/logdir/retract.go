@@ -67,10 +67,10 @@ func (m *Manager) retractFor(d *directory, tp kafka.TopicPartition, log *commitl
 }
 
 // retractDeleted removes the checkpoint entries of a deleted log before its directory is removed. Without that
-// directory, [Inventory.HadLog] would attribute them to the next topic with the same name.
+// directory, a startup would attribute them to the next topic with the same name.
 func (m *Manager) retractDeleted(d *directory, tp kafka.TopicPartition) {
 	m.mu.RLock()
-	due := m.opts.Replicated && m.loaded && !m.closed && d.failure == nil && m.logs[tp] == nil
+	due := m.loaded && !m.closed && d.failure == nil && m.logs[tp] == nil
 	m.mu.RUnlock()
 	if due {
 		_ = m.retractFor(d, tp, nil) // a full disk must not block the removal; the next checkpoint reports other errors

@@ -11,6 +11,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -289,28 +290,26 @@ func TestHighWatermarkIsOfThePartitionsDirectory(t *testing.T) {
 	}
 }
 
-func TestMissingPartitionsAreFound(t *testing.T) {
+func TestMissingPartitionStaysOfflineUntilItIsDeleted(t *testing.T) {
 	fsys := vfs.NewMem()
 	fillPartition(t, fsys, partitionA, 5, "/one")
 	remove(t, fsys, "/one/a-0")
-	s := openManager(t, testOptions(fsys, &byHand{}, "/one"))
-	if got, ok := s.FindMissing(partitionA, kafka.ZeroUUID); !ok ||
-		got != (MissingPartition{Dir: "/one", End: 5, Records: 5}) {
-		t.Errorf("got %+v, %v", got, ok)
+	var s *Manager
+	for restarts := range 2 { // the checkpoint entries must outlast a run
+		if s != nil {
+			must.Succeed(t, s.Close(-1))
+		}
+		s = openManager(t, testOptions(fsys, &byHand{}, "/one"))
+		// A full disk has prevented the creation of partitionB.
+		s.KeepMissingOffline([]NewPartition{{Partition: partitionA},
+			{Partition: partitionB, Directory: s.Directories()[0].ID}})
+		_, err := s.Create(partitionA, kafka.UUID{1}, commitlog.DefaultConfig())
+		if !errors.As(err, new(*OfflineError)) || len(s.BrokenLinks()) != 1 {
+			t.Fatalf("after %d restarts: %v; offline partitions %v", restarts, err, s.BrokenLinks())
+		}
 	}
-	own := s.Directories()[0].ID
-	if got, ok := s.FindMissing(partitionB, own); !ok || got != (MissingPartition{Dir: "/one", End: -1, Records: -1}) {
-		t.Errorf("known by the cluster alone: got %+v, %v", got, ok)
-	}
-	if got, ok := s.FindMissing(partitionB, kafka.ZeroUUID); ok {
-		t.Errorf("never there: got %+v", got)
-	}
-	if _, err := s.Create(partitionA, kafka.UUID{1}, commitlog.DefaultConfig()); err != nil {
-		t.Fatal(err)
-	}
-	if got, ok := s.FindMissing(partitionA, own); ok {
-		t.Errorf("there again: got %+v", got)
-	}
+	_ = s.Delete(partitionA) // it has no log
+	must.Value(s.Create(partitionA, kafka.UUID{2}, commitlog.DefaultConfig()))
 }
 
 // A -delete directory that survives a kill gets what is left of the delay.

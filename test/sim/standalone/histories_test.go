@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -217,6 +218,10 @@ func TestLogWithLostFilesContinuesAfterTheBucket(t *testing.T) {
 					must.Succeed(t, cluster.CopyTree(disk, dir, saved, dir))
 				}
 				f.Server.Set(s3test.Fault{Fail: true})
+				if strings.HasPrefix(loss, "directory") { // the bucket need not have its last records
+					f.Node.Start(t, "--accept-lost-logs")
+					f.Node.Stop(t)
+				}
 				f.Start()
 				expectNextOffset(t, f, -1)
 				f.Node.Stop(t)

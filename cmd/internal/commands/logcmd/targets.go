@@ -39,6 +39,7 @@ func (o *options) openTargets(args []string) (in input, err error) {
 	}
 	o.omitAbsent(args, found, in.settings)
 	in.targets, err = o.selectBothTiers(found, args, in.settings)
+	o.omit(in.settings.OmittedRanges(in.targets)...)
 	return in, err
 }
 

@@ -321,6 +321,7 @@ func (c *bucketCheck) behind() *Conflict {
 func (c *bucketCheck) diverged() *Conflict {
 	return &Conflict{fmt.Sprintf("the bucket reaches offset %d, but lacks records of this log, which ends at %d",
 		c.remote.EndOffset, c.end), "Make sure that no other cluster uses the bucket. To keep the bucket's history, stop " +
-		"the brokers, move the partition's directories away, and start once with " + config.RemoteRecoveryKey + "=" +
-		config.RecoveryBucket + ". To keep the local history and reuse the offsets, " + restartWith(config.RecoveryLocal)}
+		"the brokers, move the partition's directories away, and start once with --accept-lost-logs and --set " +
+		config.RemoteRecoveryKey + "=" + config.RecoveryBucket + ". To keep the local history and reuse the offsets, " +
+		restartWith(config.RecoveryLocal)}
 }

@@ -231,3 +231,18 @@ func ParseUndecided(names ...string) (ranges []Undecided) {
 	}
 	return ranges
 }
+
+// ParseCutName splits the name of a file with bytes that were cut from a segment, such as
+// cut-00000000000000000100.log.4096, into the base offset of the segment and the position of the bytes. A second number
+// follows if the name was in use.
+func ParseCutName(name string) (base, pos int64, ok bool) {
+	rest, isCut := strings.CutPrefix(name, "cut-")
+	if !isCut {
+		return 0, 0, false
+	}
+	base, suffix, _ := ParseFile(rest)
+	numbers, isLog := strings.CutPrefix(suffix, Log+".")
+	first, _, _ := strings.Cut(numbers, ".")
+	pos, err := strconv.ParseInt(first, 10, 64)
+	return base, pos, isLog && err == nil && strings.Trim(numbers, "0123456789.") == ""
+}

@@ -113,8 +113,8 @@ func (s *lossSurvey) checkNotUploaded() error {
 	return nil
 }
 
-// damageIn returns the corrupt ranges and holes of inactive segment i. A log without other replicas does not track its
-// holes, so there a gap after the segment counts as one, unless compaction explains it.
+// damageIn returns the corrupt ranges and holes of inactive segment i. In a log without other replicas, a gap after the
+// segment counts as a hole even if no file proves the loss, unless compaction explains it.
 func (s *lossSurvey) damageIn(i int) ([]segment.Corruption, error) {
 	seg := s.view.Segments[i]
 	next := s.view.NextOffset(i)

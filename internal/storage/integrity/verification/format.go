@@ -71,6 +71,15 @@ func Read(fsys vfs.FS, dir string) (map[int64]segment.Seal, error) {
 	return file.decodeSeals(), nil
 }
 
+// ReadAll is like [Read], but also returns the metadata of the segments, by base offset.
+func ReadAll(fsys vfs.FS, dir string) (map[int64]segment.Seal, map[int64]segment.Metadata, error) {
+	file, err := readFile(fsys, filepath.Join(dir, File))
+	if err != nil {
+		return nil, nil, err
+	}
+	return file.decodeSeals(), file.metadata, nil
+}
+
 func (c *content) decodeSeals() map[int64]segment.Seal {
 	all := make(map[int64]segment.Seal, len(c.seals))
 	for base, body := range c.seals {

@@ -39,10 +39,13 @@ func (p *plan) onlyExpires() bool { return p.expiryDue && p.end <= p.firstDirty 
 // ratio returns the dirty fraction of the bytes that a round would read.
 func (p *plan) ratio() float64 { return float64(p.dirtyBytes) / float64(p.cleanBytes+p.dirtyBytes) }
 
-// awaitsRepair reports whether other replicas may yet restore a corrupt part of the segments. Compaction must wait for
-// that, because it would remove the tombstones and markers that belong to the unreadable records.
+// awaitsRepair reports whether other replicas may yet restore a corrupt part of the segments, or an operator a missing
+// file. Compaction must wait for that, because it would remove the tombstones and markers that belong to the unreadable
+// records.
 func (p *plan) awaitsRepair() bool {
-	return p.Log.HasPeers() && slices.ContainsFunc(p.held.Segments, (*segment.Segment).Corrupt)
+	return slices.ContainsFunc(p.held.Segments, func(s *segment.Segment) bool {
+		return s.HasHoles() || s.Corrupt() && p.Log.HasPeers()
+	})
 }
 
 // wanted reports whether the log should be compacted now.

@@ -133,10 +133,11 @@ func (p *Preparer) check(ctx context.Context, log Log, s *segment.Segment, gener
 }
 
 // restorableCorruption returns an error if an upload would make corruption permanent: another replica may have the
-// records, or the disk may read them again. Waiting for any other corruption would only fill the disk.
+// records, the disk may read them again, or an operator may put a missing file back. Waiting for any other corruption
+// would only fill the disk.
 func restorableCorruption(log Log, s *segment.Segment) error {
 	for _, c := range s.Corruption() {
-		if log.HasPeers() || c.IsUnreadable() {
+		if log.HasPeers() || c.IsUnreadable() || s.HasHoles() {
 			return fmt.Errorf("%w: %w", ErrCorrupt, c.Err)
 		}
 	}

@@ -55,15 +55,13 @@ func (q *Queue) Oldest() int64 {
 // Rename renames the queued entries in dir, and returns those that it has finished. It stops at the first failure; the
 // next call tries the rest.
 //
-// If ordered is set, it syncs the directory before each rename. Otherwise a power loss could keep a rename, but undo
-// the previous one or the creation of the active segment, and the replica would then count as having lost records. On a
+// It syncs the directory before each rename, and after the last. Otherwise a power loss could keep a rename, but undo
+// the previous one or the creation of the active segment, and the log would then count as having lost records. On a
 // full disk it ignores a failed sync, because freeing space takes precedence.
-func (q *Queue) Rename(fsys vfs.FS, dir string, ordered bool) (done []Entry, err error) {
+func (q *Queue) Rename(fsys vfs.FS, dir string) (done []Entry, err error) {
 	for len(q.toRename) > 0 {
-		if ordered {
-			if err := fsys.SyncDir(dir); err != nil && !vfs.IsFull(err) {
-				return done, err
-			}
+		if err := syncUnlessFull(fsys, dir); err != nil {
+			return done, err
 		}
 		entry := q.toRename[0]
 		if err := entry.Rename(fsys); err != nil {
@@ -73,7 +71,17 @@ func (q *Queue) Rename(fsys vfs.FS, dir string, ordered bool) (done []Entry, err
 		done = append(done, entry)
 	}
 	q.toRename = nil
-	return done, nil
+	if done != nil {
+		err = syncUnlessFull(fsys, dir)
+	}
+	return done, err
+}
+
+func syncUnlessFull(fsys vfs.FS, dir string) error {
+	if err := fsys.SyncDir(dir); !vfs.IsFull(err) {
+		return err
+	}
+	return nil
 }
 
 // Close releases the entries that are not renamed yet. The others are still removed.

@@ -1,0 +1,194 @@
+package commitlog
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/dataloss"
+	"tidemark/internal/storage/integrity/selfheal"
+	"tidemark/internal/storage/integrity/verification"
+	"tidemark/internal/storage/segment"
+	"tidemark/test/harness/must"
+	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
+)
+
+// stoppedSole is like stoppedReplica for a partition's only replica. Its segments were last written an hour apart.
+func stoppedSole(t *testing.T, inCluster bool, policy CleanupPolicy) *replicaLog {
+	r := stoppedReplica(t)
+	r.sole, r.replicated, r.cfg.CleanupPolicy, r.highWatermark = true, inCluster, policy, 15
+	for base := int64(0); base < 15; base += 4 {
+		must.Succeed(t, r.mem.Chtimes(segmentPath(base, layout.Log), r.clock().Add(time.Duration(base-15)*time.Hour)))
+	}
+	for _, s := range r.opened().log.currentSegments()[:3] {
+		must.Value(s.LargestTimestamp())
+		r.log.seals.Add(s)
+	}
+	must.Succeed(t, r.close())
+	return r
+}
+
+func (r *replicaLog) removeSegments(bases ...int64) {
+	for name := range files(r.t, r.mem, testDir) {
+		if base, _, numbered := layout.ParseFile(name); numbered && slices.Contains(bases, base) {
+			must.Succeed(r.t, r.mem.Remove(testDir+"/"+name))
+		}
+	}
+}
+
+// missingOffsets returns what a tool finds in the files.
+func (r *replicaLog) missingOffsets() string {
+	known := dataloss.Log{Clean: r.clean, RecoveryPoint: r.point, HighWatermark: r.highWatermark, StartOffset: r.start}
+	return selfheal.FormatSpans(must.Value(MissingRanges(Options{FS: r.mem, Dir: testDir, Config: r.cfg, Sole: true},
+		known)))
+}
+
+// unreadableOffsets returns the offsets at which a consumer stops.
+func (r *replicaLog) unreadableOffsets() string {
+	var spans []selfheal.OffsetSpan
+	for offset := range int64(15) {
+		s, err := r.log.Read(max(offset, r.log.StartOffset()), ReadOptions{MaxBytes: 1000, UpTo: 15})
+		s.Release()
+		if errors.Is(err, ErrCorruptMessage) {
+			spans = append(spans, selfheal.OffsetSpan{First: offset, Last: offset})
+		} else {
+			must.Succeed(r.t, err)
+		}
+	}
+	return selfheal.FormatSpans(mergeSpans(spans))
+}
+
+func eachSole(t *testing.T, test func(t *testing.T, stopped *replicaLog)) {
+	for i := range 8 {
+		inCluster, policy, clean := i&1 != 0, []CleanupPolicy{CleanupDelete, CleanupCompact}[i>>1&1], i&4 != 0
+		t.Run(fmt.Sprintf("cluster %t, %v, clean %t", inCluster, policy, clean), func(t *testing.T) {
+			r := stoppedSole(t, inCluster, policy)
+			r.clean = clean
+			test(t, r)
+		})
+	}
+}
+
+func TestOnlyReplicaDoesNotHideMissingSegments(t *testing.T) {
+	eachSole(t, func(t *testing.T, stopped *replicaLog) {
+		for want, bases := range map[string][]int64{"0-3": {0}, "0-7": {0, 4}, "4-7": {4}, "4-11": {4, 8}, "12-14": {12},
+			"8-14": {8, 12}, "4-7,12-14": {4, 12}, "0-14": {0, 4, 8, 12}} {
+			r := stopped.clone(t)
+			r.removeSegments(bases...)
+			for restarts := range 2 {
+				if found, unreadable := r.missingOffsets(), r.opened().unreadableOffsets(); found != want || unreadable != want {
+					t.Fatalf("after %d restarts, a tool finds %q, and reads fail at %q; want %q", restarts, found, unreadable, want)
+				}
+				must.Succeed(t, r.close())
+			}
+			restored := r.clone(t)
+			for _, base := range bases {
+				name := segmentPath(base, layout.Log)
+				must.Succeed(t, vfs.WriteFileAtomic(restored.mem, name, must.Value(vfs.ReadFile(stopped.mem, name))))
+			}
+			if rows, err := readAll(restored.opened().log); len(rows) != 15 || err != nil || restored.marks() != nil {
+				t.Errorf("%s put back: %d records, %v, marks %v", want, len(rows), err, restored.marks())
+			}
+			accept := selfheal.LossConsent{Approve: func(*selfheal.LossReport) error { return nil }}
+			must.Value(r.opened().log.Restorer().AcceptLoss(t.Context(), nil, accept, nil))
+			for range 2 {
+				if got := r.unreadableOffsets() + r.missingOffsets(); got != "" || r.log.EndOffset() != 15 || r.marks() != nil {
+					t.Errorf("%s accepted: %q is missing, the log ends at %d, marks %v", want, got, r.log.EndOffset(), r.marks())
+				}
+				must.Succeed(t, r.close())
+				r.opened()
+			}
+		}
+	})
+}
+
+// Without a sync of each append, a power loss explains the missing records.
+func TestHighWatermarkProvesTheEndOfASyncedLogAfterACrash(t *testing.T) {
+	for flushMessages, want := range map[int64]int64{1: 15, 1000: 12} {
+		r := stoppedSole(t, false, CleanupDelete)
+		r.clean, r.point, r.cfg.FlushMessages = false, 8, flushMessages
+		r.removeSegments(12)
+		if l := r.opened().log; l.EndOffset() != want || l.HasHoles() != (want == 15) {
+			t.Errorf("flush.messages=%d: the log ends at %d, with the holes %v", flushMessages, l.EndOffset(), l.Holes())
+		}
+	}
+}
+
+// Kafka writes no verification records, so only the indexes show that the segment existed.
+func TestIndexesProveThatASegmentOfTheOnlyReplicaIsMissing(t *testing.T) {
+	r := stoppedSole(t, false, CleanupDelete)
+	r.remove(layout.Log, 4)
+	must.Succeed(t, r.mem.Remove(testDir+"/"+verification.File))
+	if got := r.opened().unreadableOffsets(); got != "4-7" {
+		t.Errorf("reads fail at %q", got)
+	}
+}
+
+func TestOnlyReplicaRaisesNoFalseAlarm(t *testing.T) {
+	eachSole(t, func(t *testing.T, stopped *replicaLog) {
+		cutTail := func(base, last int64) func(*replicaLog) {
+			return func(r *replicaLog) {
+				r.shorten(segmentPath(base, layout.Log), len(leaderBatch(t, last)))
+				size := must.Value(r.mem.Stat(segmentPath(base, layout.Log))).Size()
+				must.Succeed(t, vfs.WriteFileAtomic(r.mem, testDir+"/"+segment.CutName(base, size), leaderBatch(t, last)))
+			}
+		}
+		changes := map[string]func(r *replicaLog){
+			"a repair of a segment's end": cutTail(4, 7),
+			"a repair of the log's end":   cutTail(12, 14),
+			"deleted records":             func(r *replicaLog) { r.start = 9; r.removeSegments(0, 4) },
+			"a wrong high watermark":      func(r *replicaLog) { r.highWatermark = 99 },
+		}
+		if stopped.cfg.CleanupPolicy.Compact() {
+			changes["an interrupted compaction by Kafka"] = func(r *replicaLog) {
+				merged := must.Value(r.mem.Stat(segmentPath(4, layout.Log)))
+				must.Succeed(t, r.mem.Chtimes(segmentPath(0, layout.Log), merged.ModTime()))
+				r.removeSegments(4)
+			}
+		} else if !stopped.clean {
+			changes["renames that a power loss has reordered"] = func(r *replicaLog) {
+				name := segmentPath(4, layout.Log)
+				must.Succeed(t, r.mem.Rename(name, name+segment.DeletedSuffix))
+			}
+		}
+		for name, change := range changes {
+			r := stopped.clone(t)
+			change(r)
+			for restarts := range 2 {
+				if got := r.missingOffsets() + r.opened().unreadableOffsets(); got != "" {
+					t.Errorf("%s, %d restarts: offsets %s count as missing", name, restarts, got)
+				}
+				must.Succeed(t, r.close())
+			}
+		}
+	})
+}
+
+func TestPowerLossOfTheOnlyReplicaLeavesNoHole(t *testing.T) {
+	eachSole(t, func(t *testing.T, stopped *replicaLog) {
+		r := stopped.clone(t).opened()
+		r.mem.SyncAll()
+		r.inject = func(op faultfs.Op, name string) error {
+			for seed := uint64(0); (op == faultfs.SyncDir || op == faultfs.Rename) && seed < 4; seed++ {
+				if after := r.afterPowerLoss(seed, 0.5).opened(); after.log.HasHoles() {
+					t.Errorf("a power loss before %v of %s leaves the holes %v", op, name, after.log.Holes())
+				}
+			}
+			return nil
+		}
+		r.log.o.ParallelSyncs = 1
+		if r.cfg.CleanupPolicy.Compact() {
+			must.Succeed(t, r.prepareCompaction()())
+		} else {
+			must.Succeed(t, r.fetchTo(22))
+			r.configure(func(c *Config) { c.RetentionBytes = 300 })
+			must.Value(r.log.DeleteOldSegments(r.clock()))
+		}
+		r.tick()
+		r.inject = nil
+	})
+}
