@@ -90,6 +90,7 @@ type Log struct {
 	groupCommit groupCommit
 	flushTimer  flushTimer
 	corruption  corruptionState
+	cuts        cutRetention
 	epochCheck  leaderepoch.Check // tracks the comparison of the leader epoch file with the batches
 	space       selfheal.Space    // reserves disk space for repairs, backfills and cut-* files
 }

@@ -15,7 +15,7 @@ const maxPerDeletion = 64
 
 // DeleteOldSegments deletes the expired segments and returns their number. If all have expired, it rolls first. The log
 // start offset moves up to the first remaining segment, unless the deleted ones are in remote storage. See [Role] for
-// replicas.
+// replicas. It also deletes the expired cut-* files.
 func (l *Log) DeleteOldSegments(now time.Time) (int, error) {
 	total := 0
 	for _, why := range []Reason{BelowStart, TooLarge, TooOld} {
@@ -25,6 +25,7 @@ func (l *Log) DeleteOldSegments(now time.Time) (int, error) {
 			return total, err
 		}
 	}
+	l.deleteExpiredCuts(now)
 	// The last corrupt segment may be gone now, or the disk may have read a sector again.
 	if err := l.settleUndecided(); err != nil {
 		return total, err
