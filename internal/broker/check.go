@@ -95,7 +95,7 @@ func dryRunService(ctx context.Context, b *baseNode, dirs *disks, image *metadat
 	}
 	b.fds.WarnOfLimit(len(partitions))
 	if b.tiers != nil {
-		b.tiers.DryRunTasks(dirs.MetadataDir().Path, image)
+		b.tiers.DryRunTasks(dirs.MetadataDir().Path)
 		b.dry.Skip("whether remote storage has the remote segments",
 			"tidemark log verify checks that, with this --config and the log directories")
 	}

@@ -30,10 +30,9 @@ const (
 )
 
 // DryRunTasks logs the warnings of [Storage.StartTasks].
-func (s *Storage) DryRunTasks(metadataDir string, image *metadata.Image) {
+func (s *Storage) DryRunTasks(metadataDir string) {
 	tiering.WarnOfCopy(tiering.Options{Recovery: s.recovery(metadataDir), DiskIdentity: s.diskIdentity(),
-		LastShutdown: s.lastShutdown, OnlyBroker: hasOneBroker(image), FS: s.fs, Dir: metadataDir, Clock: time.Now,
-		Logger: s.log})
+		LastShutdown: s.lastShutdown, FS: s.fs, Dir: metadataDir, Clock: time.Now, Logger: s.log})
 }
 
 // CheckBucket sends the request with which a broker begins to compare a tiered topic with the bucket. It returns

@@ -70,7 +70,7 @@ func statFile(fsys vfs.FS, name string) (inode uint64, changed time.Time, err er
 }
 
 // readShutdown examines the clean shutdown markers of the log directories, and returns the time of the earliest. It
-// returns the zero value, which is neither unclean nor recent, if the directories may have been copied or restored.
+// returns the zero value after a crash, and if the directories may have been copied or restored.
 func (s *Storage) readShutdown() tiering.Shutdown {
 	var times []time.Time
 	for _, dir := range s.settings.Broker().LogDirs {
@@ -82,10 +82,7 @@ func (s *Storage) readShutdown() tiering.Shutdown {
 			times = append(times, marker.ModTime())
 		}
 	}
-	if len(times) == 0 {
-		return tiering.Shutdown{Unclean: true}
-	}
-	if s.checkMarkerDeleted() {
+	if len(times) == 0 || s.checkMarkerDeleted() {
 		return tiering.Shutdown{}
 	}
 	return tiering.Shutdown{Time: slices.MinFunc(times, time.Time.Compare)}

@@ -28,7 +28,6 @@ const (
 
 // Shutdown describes how a broker stopped.
 type Shutdown struct {
-	Unclean bool
 	// Time is when it shut down cleanly. It is zero if the log directories may have been copied or restored since.
 	Time time.Time
 }
@@ -85,21 +84,24 @@ func (s *checkMarker) open(o *Options) {
 		s.remoteEnds = found.RemoteEnds
 		s.valid.Store(found.WrittenMs != 0 && (justStopped || s.age(time.UnixMilli(found.WrittenMs)) < markerLifetime))
 	}
-	if s.copied && found.WrittenMs != 0 && !sameFiles(found.Disk, o.DiskIdentity) {
+	if s.copied && !sameFiles(found.Disk, o.DiskIdentity) {
 		if o.Recovery == config.RecoveryNone {
 			o.Logger.Warn("the log directories are copies, and this broker will write to the bucket of the original. If the " +
 				"original is still in use, restart this broker with " + config.RemoteRecoveryKey + "=" + config.RecoveryRehearse)
 		}
-		// A node is stopped before it moves to another disk. In a larger cluster, a crashed broker may be rejoining.
+		// Nothing tells a node that has moved to another disk from a test copy, whose original may start again.
 		s.content.WrittenMs = 0
-		s.content.Shared = found.Shared || o.LastShutdown.Unclean && o.OnlyBroker
+		s.content.Shared = true
 	}
-	s.content.Shared = s.content.Shared && !o.takesOver()
+	if o.takesOver() && s.content.Shared { // the operator has confirmed that these directories replace the original
+		s.content.Shared = false
+		s.content.Disk = o.DiskIdentity
+	}
 	if s.content.Shared && o.Recovery != config.RecoveryRehearse {
 		o.Logger.Warn("this broker will delete no remote segments, because a node with a copy of its log directories may " +
 			"still be running. If no other cluster uses the bucket, " + restartWith(config.RecoveryLocal))
 	}
-	if s.content.Shared != found.Shared || s.content.WrittenMs != found.WrittenMs {
+	if s.content.Shared != found.Shared || s.content.WrittenMs != found.WrittenMs || s.content.Disk != found.Disk {
 		s.write()
 	}
 }

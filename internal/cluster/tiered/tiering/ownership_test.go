@@ -57,11 +57,18 @@ func forEachDeletion(t *testing.T, name string, prepare, check func(*testCluster
 	}
 }
 
-func startCopyOfRunningNode(_ *testCluster, n *node) {
-	n.disk, n.shutdown.Unclean = "copy", true
+// startCopy restarts the copy too, because it must not forget that it is one.
+func startCopy(_ *testCluster, n *node) {
+	n.disk = "copy"
 	n.restartAsLeader()
-	n.shutdown.Unclean = false
 	n.restartAsLeader()
+}
+
+// moveDisk starts the node once on another disk, and confirms that it replaces the original.
+func (n *node) moveDisk(disk string) {
+	n.disk, n.recovery = disk, config.RecoveryLocal
+	n.restartAsLeader()
+	n.recovery = config.RecoveryNone
 }
 
 func TestNothingIsDeletedWithoutProofOfOwnership(t *testing.T) {
@@ -70,7 +77,15 @@ func TestNothingIsDeletedWithoutProofOfOwnership(t *testing.T) {
 		"a copy in the next epoch":  func(w *testCluster, n *node) { n.putCatalog(w.epoch+1, "ours") },
 		"a corrupt later catalog":   func(w *testCluster, _ *node) { w.corruptCatalog(1003) },
 		"a corrupt earlier catalog": func(w *testCluster, _ *node) { w.corruptCatalog(0) },
-		"a copy of a running node":  startCopyOfRunningNode,
+		"a copy of a node":          startCopy,
+		"a copy of a stopped node": func(w *testCluster, n *node) {
+			n.shutdown.Time = time.Now()
+			startCopy(w, n)
+		},
+		"a copy of one of several brokers": func(w *testCluster, n *node) {
+			w.addNode().stop()
+			startCopy(w, n)
+		},
 		"a copy in the same epoch, and a restart": func(w *testCluster, n *node) {
 			n.putCatalog(w.epoch+1, "ours")
 			n.restartAsLeader()
@@ -95,7 +110,7 @@ func TestNothingIsDeletedWithoutProofOfOwnership(t *testing.T) {
 
 func TestOwnerStillDeletes(t *testing.T) {
 	for name, prepare := range map[string]func(*testCluster, *node){
-		"a crash": func(_ *testCluster, n *node) { n.shutdown.Unclean = true },
+		"a crash": func(_ *testCluster, n *node) { n.shutdown = Shutdown{} },
 		"leader changes": func(w *testCluster, n *node) {
 			other := w.addNode()
 			other.replicas[0].follow(n.replicas[0], 10)
@@ -104,19 +119,10 @@ func TestOwnerStillDeletes(t *testing.T) {
 			w.pass(2)
 			other.stop()
 		},
-		"a moved disk, and a crash": func(_ *testCluster, n *node) {
-			n.disk = "moved"
-			n.restartAsLeader()
-			n.shutdown.Unclean = true
-		},
-		"a crash, a chown and another directory": func(_ *testCluster, n *node) {
-			n.disk = "7:100,"
-			n.restartAsLeader()
-			n.disk, n.shutdown.Unclean = "7:200,8:200,", true
-		},
-		"a crashed broker rejoins on another disk": func(w *testCluster, n *node) {
-			w.addNode().stop()
-			n.disk, n.shutdown.Unclean = "moved", true
+		"a confirmed move to another disk": func(_ *testCluster, n *node) { n.moveDisk("moved") },
+		"a chown and another directory": func(_ *testCluster, n *node) {
+			n.moveDisk("7:100,")
+			n.disk = "7:200,8:200,"
 		},
 		"an upgrade from data format 4": func(w *testCluster, n *node) { n.putCatalog(w.epoch, "") },
 		"an upgrade from data format 5": func(w *testCluster, n *node) { n.putCatalog(w.epoch, "ours") },
@@ -139,7 +145,7 @@ func TestOwnerStillDeletes(t *testing.T) {
 
 func TestLocalRecoveryEndsARefusal(t *testing.T) {
 	for name, prepare := range map[string]func(*testCluster, *node){
-		"a copy":            startCopyOfRunningNode,
+		"a copy":            startCopy,
 		"another cluster":   func(_ *testCluster, n *node) { n.putCatalog(0, "theirs") },
 		"a corrupt catalog": func(w *testCluster, _ *node) { w.corruptCatalog(0) },
 	} {
@@ -241,7 +247,7 @@ func TestUpgradeDuringAnOutageNeedsARecentShutdown(t *testing.T) {
 func TestBrokerThatLearnsOfAnElectionLateDeletesAgain(t *testing.T) {
 	withCopies(t, func(w *testCluster, n *node, _ *testReplica) {
 		w.addNode().stop()
-		n.disk = "moved"
+		n.moveDisk("moved")
 		n.restartAsLeader()
 		n.putCatalog(w.epoch+1, "ours")
 		w.change(func() { w.topic.RetentionBytes = 5 * batchBytes })
@@ -269,7 +275,7 @@ func TestCurrentBackupIsRestoredUnderKafkaControllers(t *testing.T) {
 
 func TestCatalogShowsACopyUntilItTakesOver(t *testing.T) {
 	withCopies(t, func(w *testCluster, n *node, r *testReplica) {
-		startCopyOfRunningNode(w, n)
+		startCopy(w, n)
 		for _, want := range []bool{true, false} {
 			if got := must.Value(catalog.Read(w.Context(), n.store, r.id)).Shared; got != want {
 				w.Errorf("Shared is %t, want %t", got, want)
