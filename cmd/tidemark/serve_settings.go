@@ -62,6 +62,11 @@ func (o serveOptions) settings() (s settings, err error) {
 	if err != nil {
 		return s, err
 	}
+	if _, overridden := set[config.RemoteRecoveryKey]; !overridden && !o.readOnly {
+		if err := config.RejectStoredTakeover(props); err != nil {
+			return s, fmt.Errorf("%s: %w", o.config, err)
+		}
+	}
 	if o.listen != "" || o.readOnly {
 		props = resolveEarly(props, set)
 	}

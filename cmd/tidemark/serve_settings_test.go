@@ -86,6 +86,21 @@ func TestSettingsOfServe(t *testing.T) {
 	}
 }
 
+func TestTakeoverOfABucketNeedsAFlag(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "server.properties")
+	for mode, refused := range map[string]bool{"local": true, "bucket": true, "rehearse": false, "none": false} {
+		setting := "tidemark.remote.recovery=" + mode
+		mustWrite(t, file, []byte(setting+"\n"))
+		_, err := serveOptions{config: file}.settings()
+		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "start once with --set "+setting) {
+			t.Errorf("%s in the file: %v", setting, err)
+		}
+		if _, err := (serveOptions{set: []string{setting}}).settings(); err != nil {
+			t.Errorf("--set %s: %v", setting, err)
+		}
+	}
+}
+
 func TestReadOnlyIncludesTheMetadataDirectory(t *testing.T) {
 	dir := t.TempDir()
 	for metadata, want := range map[string][]string{"": {"data"}, dir + "/missing": {"data"}, dir: {"data", dir}} {

@@ -81,6 +81,7 @@ podSecurityContext:
 podAnnotations: {}
 podLabels: {}
 serviceAccountAnnotations: {}
+extraArgs: [] # of tidemark serve, for a recovery that needs a flag for one startup
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []

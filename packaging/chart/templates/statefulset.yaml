@@ -91,6 +91,9 @@ spec:
           image: "{{ $repository }}:{{ $v.image.tag | default (replace "+" "_" .Chart.AppVersion) }}"
           imagePullPolicy: {{ $v.image.pullPolicy }}
           command: [bash, /etc/tidemark/scripts/start.sh, --log-level={{ $v.log.level }}, --log-format={{ $v.log.format }}]
+          {{- with $v.extraArgs }}
+          args: {{ toJson . }}
+          {{- end }}
           env:
             - {name: NODES, value: "{{ $v.nodes }}"}
             - {name: DOMAIN, value: {{ include "tidemark.domain" . }}}
