@@ -3,9 +3,9 @@ package commitlog
 import (
 	"errors"
 	"io/fs"
+	"maps"
 	"time"
 
-	"tidemark/internal/base/locks"
 	"tidemark/internal/storage/format/batchlog"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/segment"
@@ -19,9 +19,8 @@ import (
 //   - It is older than retention.ms, and retention has reached its segment. That covers offsets above the log end,
 //     which the log start offset may never reach.
 
-// cutRetention tracks the cut-* files of a log.
+// cutRetention tracks the cut-* files of a log. Log.renameMu guards it.
 type cutRetention struct {
-	mu locks.Mutex // guards all fields
 	// startAtOpen is the lower of the log start offset and the first base offset. Only Open writes it.
 	startAtOpen int64
 	// files were listed in a generation of the log. Whatever adds a file to an open log begins a new one.
@@ -38,53 +37,54 @@ type cutContent struct {
 
 // deleteExpiredCuts only logs an error, because the log does not depend on these files. The caller holds no lock.
 func (l *Log) deleteExpiredCuts(now time.Time) {
-	c := &l.cuts
-	if l.o.Gapless || l.StartOffset() == 0 || !c.mu.TryLock() {
+	if l.o.Gapless || l.StartOffset() == 0 {
 		return
 	}
-	defer c.mu.Unlock()
-	err := l.listCuts()
-	for name := range c.files {
-		err = errors.Join(err, l.deleteCutIfExpired(name, now))
+	cuts, err := l.listCuts()
+	for name := range cuts.files {
+		err = errors.Join(err, l.deleteCutIfExpired(cuts.files, name, now))
 	}
+	l.renameMu.Lock()
+	l.cuts.files = cuts.files
+	l.cuts.generation = cuts.generation
+	l.renameMu.Unlock()
 	if err != nil && !l.closed() {
 		l.o.Logger.Warn("cannot apply retention to the cut-* files; the next check tries again", "error", err)
 	}
 }
 
-func (l *Log) listCuts() error {
-	c := &l.cuts
+// listCuts returns a copy of the state, so that the caller can read the files without the lock.
+func (l *Log) listCuts() (cutRetention, error) {
 	l.renameMu.Lock() // a truncation begins its generation before it renames the files
 	defer l.renameMu.Unlock()
-	if c.files != nil && c.generation == l.Generation() {
-		return nil
+	cuts := cutRetention{files: maps.Clone(l.cuts.files), generation: l.Generation()}
+	if cuts.files != nil && l.cuts.generation == cuts.generation {
+		return cuts, nil
 	}
 	found, err := l.list()
 	if err != nil {
-		return err
+		return cutRetention{}, err
 	}
-	c.files = map[string]*cutContent{}
-	c.generation = l.Generation()
+	cuts.files = map[string]*cutContent{}
 	for _, name := range found.others {
 		if _, _, isCut := layout.ParseCutName(name); isCut {
-			c.files[name] = nil
+			cuts.files[name] = nil
 		}
 	}
-	return nil
+	return cuts, nil
 }
 
-func (l *Log) deleteCutIfExpired(name string, now time.Time) (err error) {
-	c := &l.cuts
+func (l *Log) deleteCutIfExpired(files map[string]*cutContent, name string, now time.Time) (err error) {
 	base, _, _ := layout.ParseCutName(name)
 	start := l.StartOffset()
 	if start <= base && start < l.EndOffset() || l.writable() != nil {
 		return nil
 	}
-	if c.files[name] == nil {
-		c.files[name], err = l.readCut(name, base)
+	if files[name] == nil {
+		files[name], err = l.readCut(name, base)
 	}
 	if err == nil {
-		if !l.cutHasExpired(c.files[name], now) {
+		if !l.cutHasExpired(files[name], now) {
 			return nil
 		}
 		err = l.o.FS.Remove(l.path(name))
@@ -92,7 +92,7 @@ func (l *Log) deleteCutIfExpired(name string, now time.Time) (err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // an operator may have removed it
 		return err
 	}
-	delete(c.files, name)
+	delete(files, name)
 	if err == nil {
 		l.o.Logger.Info("deleted a cut-* file whose records have expired", "file", name)
 	}
@@ -136,5 +136,8 @@ func (l *Log) readCut(name string, base int64) (*cutContent, error) {
 		}
 	}
 	cut.badTail = batches.Err() != nil
-	return cut, batchlog.IgnoreCorruption(batches.Err())
+	if err := batchlog.IgnoreCorruption(batches.Err()); err != nil {
+		return nil, err
+	}
+	return cut, nil
 }

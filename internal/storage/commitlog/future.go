@@ -209,7 +209,7 @@ func (l *Log) adoptState(original *Log) error {
 	l.unlistedGaps.Store(original.unlistedGaps.Load())
 	l.setRole(original.role()) // retention may run before the replica has attached this log
 	l.writer.truncatedTo = original.writer.truncatedTo
-	if len(*original.undecided.Load()) == 0 { // otherwise only the future log has seen every marker
+	if len(original.undecided()) == 0 { // otherwise only the future log has seen every marker
 		l.writer.producers.Adopt(original.writer.producers)
 	}
 	l.refreshFirstUnstable()

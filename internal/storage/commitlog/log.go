@@ -84,13 +84,13 @@ type Log struct {
 	}
 
 	deleting deletedfiles.Queue // guarded by renameMu, except for RemoveLater
+	cuts     cutRetention       // guarded by renameMu
 	manifest manifest.Tracker   // guarded by flushMu
 
 	// These fields do their own synchronization.
 	groupCommit groupCommit
 	flushTimer  flushTimer
 	corruption  corruptionState
-	cuts        cutRetention
 	epochCheck  leaderepoch.Check // tracks the comparison of the leader epoch file with the batches
 	space       selfheal.Space    // reserves disk space for repairs, backfills and cut-* files
 }

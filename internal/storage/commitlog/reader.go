@@ -26,10 +26,9 @@ type Reader struct {
 	tiers TieredLog
 
 	// These immutable values are never nil, and are read without a lock.
-	view      atomic.Pointer[logView] // replaced under Log.mu
-	settings  atomic.Pointer[settings]
-	health    atomic.Pointer[health]
-	undecided atomic.Pointer[undecidedRanges]
+	view     atomic.Pointer[logView] // replaced under Log.mu
+	settings atomic.Pointer[settings]
+	health   atomic.Pointer[health]
 
 	epochs *checkpoint.LeaderEpochs // has its own lock; nil in a Reader from [OpenReader]
 	maxima maxTimestamps
@@ -53,7 +52,6 @@ func (r *Reader) init(o Options) {
 		config: new(o.Config), producerExpirationMs: o.ProducerIDExpirationMs, verifyTransactions: o.VerifyTransactions,
 	})
 	r.health.Store(new(health))
-	r.undecided.Store(new(undecidedRanges))
 	r.env = &segment.Env{
 		Files: o.Files, Pages: o.Pages, Logger: o.Logger, Clock: o.Clock, Metrics: &o.Metrics.Segment,
 		MaxDecompressedBytes: o.MaxDecompressedBytes, Memory: o.Memory, TimeStepsMinBytes: o.TimeStepsMinBytes,
