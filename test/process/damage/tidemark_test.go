@@ -3,6 +3,7 @@ package damage
 import (
 	"fmt"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,6 +15,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 	"tidemark/test/golden"
 	"tidemark/test/harness/ledger"
@@ -212,19 +214,35 @@ func checkBroker(t *testing.T, b *node.Node, tr *truth) verdict {
 		committed[offset] = true
 	}
 	v.committed = join(checkCommitted(tr, committed), strings.Join(r.bad, ", "))
-	v.lookups = checkLookups(t, c, tr)
+	v.lookups = checkLookups(t, c, tr, firstHole(t, b))
 	return v
 }
 
-// checkLookups asks for every timestamp of every record of the intact log, and those beside them.
-func checkLookups(t *testing.T, c *ledger.Client, tr *truth) string {
+// firstHole returns the lowest offset that the broker has marked as missing, or math.MaxInt64.
+func firstHole(t *testing.T, b *node.Node) int64 {
+	first := int64(math.MaxInt64)
+	for name := range folderBytes(t, filepath.Join(b.Dir(), topic+"-0")) {
+		if offset, isMarker := layout.ParseHoleMarker(name); isMarker {
+			first = min(first, offset)
+		}
+	}
+	return first
+}
+
+// checkLookups asks for every timestamp of every record of the intact log, and those beside them. A lookup must fail if
+// the true answer may be in a hole, because a consumer would otherwise skip the missing records.
+func checkLookups(t *testing.T, c *ledger.Client, tr *truth, hole int64) string {
 	t.Helper()
 	wrong, example := 0, ""
 	times := tr.times()
 	for _, isolation := range []int8{0, 1} {
 		for _, ts := range times {
 			got, code := c.ForTime(t, topic, 0, ts, isolation)
-			if code == 0 && tr.answers(ts, isolation, got) {
+			want := tr.book.ForTime(ts).Offset
+			mayBeMissing := hole != math.MaxInt64 &&
+				(ts == -3 || want < 0 || want > hole || isolation == 1 && want >= tr.stable)
+			if code == 0 && got.Offset <= hole && tr.answers(ts, isolation, got) ||
+				code == kerr.KafkaStorageError.Code && mayBeMissing {
 				continue
 			}
 			wrong++
