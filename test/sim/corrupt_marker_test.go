@@ -36,10 +36,15 @@ func corruptCommitMarker(t *testing.T, c *cluster.Cluster) {
 	c.Broker(2).Stop(t)
 	c.Broker(1).Stop(t)
 	corruptSecondSegment(t, c.Broker(1))
-	c.Broker(1).Start(t)
-	f.connect()
-	time.Sleep(time.Minute)
-	f.wantLogged("aborted a hanging transaction", false)
+	for restarts := range 2 { // the second startup has a snapshot, and need not read the marker
+		if restarts > 0 {
+			c.Broker(1).Stop(t)
+		}
+		c.Broker(1).Start(t)
+		f.connect()
+		time.Sleep(time.Minute)
+		f.wantLogged("aborted a hanging transaction", false)
+	}
 	f.wantAfterRepair("committed x")
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/internal/broker"
 	"tidemark/internal/config"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
@@ -25,6 +26,7 @@ import (
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/ledger"
 	"tidemark/test/harness/must"
+	"tidemark/test/harness/node"
 	"tidemark/test/harness/s3test"
 	"tidemark/test/harness/tierednode"
 	"tidemark/test/harness/tiertest"
@@ -219,8 +221,11 @@ func TestLogWithLostFilesContinuesAfterTheBucket(t *testing.T) {
 				}
 				f.Server.Set(s3test.Fault{Fail: true})
 				if strings.HasPrefix(loss, "directory") { // the bucket need not have its last records
-					f.Node.Start(t, "--accept-lost-logs")
+					usual := f.Node.Kind
+					f.Node.Kind = node.InProcess{Configure: func(o *broker.Options) { o.AcceptLostLogs = true }}
+					f.Start()
 					f.Node.Stop(t)
+					f.Node.Kind = usual
 				}
 				f.Start()
 				expectNextOffset(t, f, -1)
