@@ -121,7 +121,8 @@ func (t TieredLog) remainingMax(atMost int64) (best TimestampOffset, found bool,
 		case f.Timestamp >= atMost:
 			return f, true, nil
 		default:
-			best, found = f, true
+			best = f
+			found = true
 			atLeast = f.Timestamp + 1
 		}
 	}

@@ -67,7 +67,8 @@ func (r *segmentReader) unload() {
 	if r.release != nil {
 		r.release()
 	}
-	r.entry, r.release = nil, nil
+	r.entry = nil
+	r.release = nil
 }
 
 // failure returns why scan stopped: nil at the end, a *record.CorruptError at corruption, or an I/O error.
