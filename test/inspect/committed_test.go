@@ -2,6 +2,7 @@ package inspect_test
 
 import (
 	"bytes"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/selfheal"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
@@ -291,6 +293,28 @@ func TestCorruptMarkerIsNeverGuessed(t *testing.T) {
 		if failures < record.HeaderSize {
 			t.Errorf("commit %t: only %d corrupt bytes made the search fail", commit, failures)
 		}
+	}
+}
+
+// The abort marker and its index entry were in the missing segment, and the producer's next marker is a commit.
+func TestMarkerInAMissingSegmentIsNeverGuessed(t *testing.T) {
+	l := newTxnLog(t)
+	l.write(1, true, 2)
+	must.Succeed(t, l.log.Roll())
+	l.end(1, false)
+	must.Succeed(t, l.log.Roll())
+	l.write(1, true, 2)
+	l.end(1, true)
+	l.stop(true)
+	for _, kind := range []string{layout.Log, layout.TxnIndex} {
+		must.Succeed(t, l.fs.Remove(txnDir+"/"+layout.FileName(2, kind)))
+	}
+	at := offlinetest.Target(t, l.fs, txnDir)
+	at.Missing = []selfheal.OffsetSpan{{First: 2, Last: 2}}
+	err := inspect.Cat(l.fs, at, commitlog.DefaultConfig(), inspect.CatOptions{Committed: true},
+		func(r inspect.Record) error { return fmt.Errorf("offset %d is shown", r.Offset) })
+	if err == nil || !strings.Contains(err.Error(), "transaction at offset 0 is unknown") {
+		t.Errorf("got %v", err)
 	}
 }
 

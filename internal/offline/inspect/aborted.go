@@ -55,7 +55,7 @@ func (f *abortFinder) readerFor(offset int64) (_ *outcomeReader, err error) {
 			return nil, err
 		}
 	}
-	reader := newOutcomeReader(f.fs, f.target.Dir, f.listing)
+	reader := newOutcomeReader(f.fs, f.target, f.listing)
 	f.readers = append(f.readers, positionedReader{reader, offset})
 	return reader, nil
 }

@@ -31,7 +31,7 @@ func openCommitted(fsys vfs.FS, t target.Target) (*committedView, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &committedView{outcomes: newOutcomeReader(fsys, t.Dir, listing)}
+	c := &committedView{outcomes: newOutcomeReader(fsys, t, listing)}
 	for _, offset := range slices.Backward(listing.Snapshots) {
 		c.tail, err = c.outcomes.scannerAt(offset)
 		if c.tail != nil || err != nil {

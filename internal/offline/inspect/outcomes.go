@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/format/producerstate"
 	"tidemark/record"
@@ -29,9 +30,12 @@ type outcomeReader struct {
 
 // newOutcomeReader uses all segments of the partition, even if a command selects only some, because a marker can be in
 // any of them.
-func newOutcomeReader(fsys vfs.FS, dir string, listing *rawlog.Listing) *outcomeReader {
-	r := &outcomeReader{fs: fsys, dir: dir, segments: listing.Segments(dir), snapshots: listing.Snapshots,
+func newOutcomeReader(fsys vfs.FS, t target.Target, listing *rawlog.Listing) *outcomeReader {
+	r := &outcomeReader{fs: fsys, dir: t.Dir, segments: listing.Segments(t.Dir), snapshots: listing.Snapshots,
 		marks: layout.ParseUndecided(listing.Others...), ahead: map[int64]*txnScanner{}}
+	for _, missing := range t.Missing { // no broker may have marked them yet
+		r.marks = append(r.marks, layout.Undecided{From: missing.First, To: missing.Last + 1})
+	}
 	r.near = r.newScanner(0, nil)
 	return r
 }

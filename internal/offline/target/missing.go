@@ -38,11 +38,12 @@ func (s *Settings) MissingRanges() func(t Target) []selfheal.OffsetSpan {
 	}
 }
 
-// OmittedRanges returns an omission for each range of offsets that one of the targets has certainly lost.
-func (s *Settings) OmittedRanges(targets []Target) (all []Omission) {
+// NoteMissing sets [Target.Missing] in each target, and returns an omission for each of those ranges.
+func (s *Settings) NoteMissing(targets []Target) (all []Omission) {
 	find := s.MissingRanges()
-	for _, t := range targets {
-		for _, r := range find(t) {
+	for i, t := range targets {
+		targets[i].Missing = find(t)
+		for _, r := range targets[i].Missing {
 			all = append(all, t.OmitOffsets(Gap, r.First, r.Last+1,
 				"offsets %d to %d are missing, because segment files were removed or shortened", r.First, r.Last))
 		}

@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/selfheal"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )
@@ -30,6 +31,8 @@ type Target struct {
 	Source scan.Source `json:"-"`
 	// Configs holds the topic configs of a partition in a backup.
 	Configs map[string]string `json:"-"`
+	// Missing holds the offsets whose segment files were removed or shortened; see [Settings.NoteMissing].
+	Missing []selfheal.OffsetSpan `json:"-"`
 
 	whole   bool  // the user named the whole log directory
 	named   bool  // the user named the directory or its files

@@ -39,7 +39,7 @@ func (o *options) openTargets(args []string) (in input, err error) {
 	}
 	o.omitAbsent(args, found, in.settings)
 	in.targets, err = o.selectBothTiers(found, args, in.settings)
-	o.omit(in.settings.OmittedRanges(in.targets)...)
+	o.omit(in.settings.NoteMissing(in.targets)...)
 	return in, err
 }
 
