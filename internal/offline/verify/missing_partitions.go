@@ -124,7 +124,7 @@ const copyMissing = "none: copy the missing files from the original or another r
 
 func partitionMissing(t target.Target, how string, known dataloss.Bound) Finding {
 	f := errorIn(t, PartitionMissing, t.Dir, fmt.Sprintf("%s %s: %s", t.Name(), how, recordsSince(known, 0)),
-		"its records are not in this copy; a broker that starts here recreates the partition empty, which hides the loss",
+		"its records are not in this copy; Tidemark keeps the partition offline, and Kafka recreates it empty",
 		copyMissing)
 	f.missing = known.Offset
 	return f

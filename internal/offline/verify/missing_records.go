@@ -114,14 +114,14 @@ func (c *dirCheck) missingStart(logCtx logContext) error {
 		File: filepath.Join(c.target.Dir, layout.FileName(from, layout.Log)),
 		What: fmt.Sprintf("the beginning of the log is missing: %s before the first segment, which begins at offset %d%s",
 			recordsSince(dataloss.Bound{Offset: first, File: known.File}, from), first, hint),
-		Breaks: "consumers that read from the beginning miss these records; the next startup moves the log start here, " +
-			"which hides the loss",
+		Breaks: "consumers that read from the beginning miss these records; Tidemark stops them there, but Kafka moves " +
+			"the log start here, which hides the loss",
 		Repair: copyMissing,
 	})
 	return nil
 }
 
-const missingEndBreaks = "stored records are not in this copy; new records will reuse offsets that consumers " +
+const missingEndBreaks = "stored records are not in this copy; new records can reuse offsets that consumers " +
 	"may have read already"
 
 // missingEnd checks whether a producer snapshot or leader epoch shows that the log was longer. It returns true if
@@ -154,7 +154,7 @@ func (c *dirCheck) gap(base, pos, from, to int64, where string, kept bool) {
 		Pos: pos, Offset: from, Base: -1, missing: to - from,
 		What: fmt.Sprintf("offsets %d to %d (%d records) are missing %s, and there is no sign of compaction", from, to-1,
 			to-from, where),
-		Breaks: "these records are lost, and consumers skip their offsets",
+		Breaks: "these records are lost, and consumers stop at their offsets or skip them",
 		Repair: "restore the offset if one bit is flipped; otherwise " + copyMissing,
 	}
 	if kept {
