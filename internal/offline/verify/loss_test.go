@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"tidemark/internal/offline/target"
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/test/harness/must"
@@ -16,7 +17,7 @@ type verdict struct{ replica, soleReplica, verify bool }
 var (
 	intact = verdict{}
 	lost   = verdict{replica: true, soleReplica: true, verify: true}
-	// A replica without peers keeps serving the rest, because no other replica could have more.
+	// A replica without peers stays online, because no other replica could have more. Only the lost offsets fail.
 	partlyLost = verdict{replica: true, verify: true}
 	// The evidence is worth a report, but is no reason to keep a partition offline.
 	suspected = verdict{verify: true}
@@ -46,7 +47,7 @@ var lossCases = []struct {
 	{"Kafka/no directory", lost, steps{withoutDir}},
 	{"Kafka/no segments", lost, steps{without(0, 62)}},
 	{"Kafka/no first segment", partlyLost, steps{without(0)}},
-	{"Kafka/no last segment", lost, steps{without(62)}},
+	{"Kafka/no last segment", partlyLost, steps{without(62)}},
 	{"Kafka/no uncommitted last segment", partlyLost, steps{entry(highWatermarks, 62), without(62)}},
 	{"Kafka/only a snapshot shows the end", partlyLost, steps{unlisted(recoveryPoints), entry(highWatermarks, 0),
 		without(62)}},
@@ -95,7 +96,7 @@ var lossCases = []struct {
 	{"move/future replica not renamed", intact, steps{killed, renamedTo("future")}},
 	{"move/only the deleted original", lost, steps{killed, renamedTo("delete")}},
 
-	{"power loss/flushed records", lost, steps{killed, emptied(62)}},
+	{"power loss/flushed records", partlyLost, steps{killed, emptied(62)}},
 	{"power loss/committed but not flushed", suspected, steps{killed, entry(recoveryPoints, 62), emptied(62)}},
 	{"power loss/flushed but not committed", suspected, steps{killed, entry(highWatermarks, 62), emptied(62)}},
 	{"power loss/during a truncation", suspected, steps{extended, killed, suffixed(67, ".deleted"),
@@ -122,6 +123,29 @@ func TestLossDetection(t *testing.T) {
 					offlinetest.Texts(found))
 			}
 		})
+	}
+}
+
+// The holes of a partition's only replica stop its consumers, so they need more proof than a replica that can refetch.
+func TestOnlyReplicaFindsTheProvenLosses(t *testing.T) {
+	unproven := []string{
+		"Kafka/no uncommitted last segment", // the high watermark confirms the end
+		"tiered/no first local segment",     // a read fails unless remote storage has the offsets
+	}
+	// Compaction would have rewritten the segment before the gap, whatever its checkpoint says.
+	proven := []string{"compacted/gap in the clean part", "compacted/malformed checkpoint"}
+	for _, c := range lossCases {
+		d := newLossDir(t, c.steps)
+		dir := "/data/" + d.Partition.String()
+		if _, err := d.fs.Stat(dir); err != nil || c.want.soleReplica {
+			continue // the partition is offline
+		}
+		settings := must.Value(target.NewSettings(d.fs, nil, nil))
+		missing := settings.MissingRanges()(offlinetest.Target(t, d.fs, dir))
+		want := c.want == partlyLost && !slices.Contains(unproven, c.name) || slices.Contains(proven, c.name)
+		if (missing != nil) != want {
+			t.Errorf("%s: the missing offsets are %v", c.name, missing)
+		}
 	}
 }
 

@@ -82,8 +82,13 @@ func (l *Log) TailWasCut(base, size int64) bool {
 func (l *Log) LostEnd(end, base, size int64) int64 {
 	// If one checkpoint has the end of a cleanly closed log, any higher value is wrong. An entry of 0 may be missing.
 	confirmed := end > 0 && (l.RecoveryPoint == end || l.HighWatermark == end)
+	// A truncation renames the last segments before it lowers the checkpoints.
+	truncating := !l.Clean && slices.ContainsFunc(l.Others, func(name string) bool {
+		deleted, kind, _ := layout.ParseFile(name)
+		return kind == layout.Log+segment.DeletedSuffix && deleted > base
+	})
 	switch {
-	case l.TailWasCut(base, size):
+	case truncating || l.TailWasCut(base, size):
 		return end
 	case l.Clean && !confirmed:
 		return max(end, l.End().Offset)
