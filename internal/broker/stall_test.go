@@ -64,7 +64,8 @@ func (d *stalledDisk) start(t *testing.T) *broker.Broker {
 	b, err := brokertest.TryStart(t, broker.Options{FS: faultfs.Wrap(d.mem, d), Properties: map[string]string{
 		"log.dirs": "/data", "listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": "",
 		"share.coordinator.state.topic.num.partitions": "1", "group.share.record.lock.duration.ms": "60000",
-		"log.index.size.max.bytes": "1024", "log.roll.ms": "1", "replica.high.watermark.checkpoint.interval.ms": "10"}})
+		"log.index.size.max.bytes": "1024", "log.roll.ms": "1", "replica.high.watermark.checkpoint.interval.ms": "10",
+		"log.flush.interval.messages": "9223372036854775807"}})
 	if err != nil {
 		t.Fatal(err)
 	}

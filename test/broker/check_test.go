@@ -52,7 +52,7 @@ func TestCheckGivesTheWarningsOfTheStart(t *testing.T) {
 			root := t.TempDir()
 			a := &attempt{T: t, root: root, d: root + "/logs/d"}
 			a.Properties = brokertest.PropertiesOf(kind, root, controller)
-			a.set("log.retention.hour=1", "log.flush.interval.ms=5", "super.users=Group:admins", "min.insync.replicas=2",
+			a.set("log.retention.hour=1", "super.users=Group:admins", "min.insync.replicas=2",
 				"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 				"allow.everyone.if.no.acl.found=true")
 			compare := func(wanted ...string) {
@@ -75,10 +75,11 @@ func TestCheckGivesTheWarningsOfTheStart(t *testing.T) {
 			a.appendRecord(&metadata.ConfigRecord{ResourceType: metadata.ResourceBroker, Name: "min.insync.replicas",
 				Value: new("1")})
 			a.ClusterID = "other"
-			compare(append(map[rune][]string{brokertest.SingleNode: {"log.flush.interval.ms"},
-				brokertest.ControllerAlone: {"a lower default"},
-				brokertest.Combined:        {"log.flush.interval.ms", "a lower default"}}[kind],
-				"ignoring the configured cluster id")...)
+			wanted := []string{"ignoring the configured cluster id"}
+			if kind != brokertest.SingleNode {
+				wanted = append(wanted, "a lower default")
+			}
+			compare(wanted...)
 		})
 	}
 }

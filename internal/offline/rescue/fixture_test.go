@@ -36,7 +36,7 @@ func (d disk) properties() map[string]string {
 		"log.dirs": strings.Join(d.dirs, ","), "node.id": d.node, "auto.create.topics.enable": "false",
 		"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1",
 		"transaction.max.timeout.ms": "86400000", "log.index.size.max.bytes": "4096",
-		"tidemark.deleted.topics.keep.ms": "86400000", "tidemark.admin.listener": "",
+		"tidemark.deleted.topics.keep.ms": "9223372036854775807", "tidemark.admin.listener": "",
 	}
 }
 

@@ -44,7 +44,8 @@ type Options struct {
 	// LastBrokerEpoch, if not nil, returns the epoch of the broker's last registration before this run, or -1. Load uses it
 	// to find out whether that run synced its appends; see [Manager.RecordSyncedLogs].
 	LastBrokerEpoch func() int64
-	// SyncsBegan, if not nil, is called when logs are created with flush.messages=1, or get that config. It must not block.
+	// SyncsBegan, if not nil, is called when logs are created with flush.messages=1, or get that config. It must not
+	// block.
 	SyncsBegan func()
 
 	// AcceptLost allows creating empty logs for existing partitions that no online directory holds; see

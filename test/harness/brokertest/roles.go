@@ -39,6 +39,7 @@ func UsesReserve(t *testing.T, name string) bool {
 func withClusterRole(single map[string]string) map[string]string {
 	props := PropertiesOf(Combined, "", "")
 	listeners := props["listeners"]
+	props["default.replication.factor"] = "1"
 	maps.Copy(props, single)
 	props["listeners"] = listeners
 	return props

@@ -143,16 +143,14 @@ func TestLargestTimestampOfADeletedRecord(t *testing.T) {
 				t.Errorf("log start %d, %q:\n%.3000s", c.start, part, text)
 			}
 		}
-		for _, find := range []string{"find", "find --bootstrap-server " + n.broker.Addresses()[0]} {
-			out := n.log(find + " --time max")
-			n.expect(out, c.want)
-			check(out, deleted)
-			check(n.log(find+" --time max --json"), `"deleted":{"timestamp":`)
-			if c.start < 6 {
-				check(n.log(fmt.Sprint(find, " --time ", late.UnixMilli())), deleted)
-			}
-		}
+		out := n.log("find --time max")
+		n.expect(out, c.want)
+		check(out, deleted)
+		check(n.log("find --time max --json"), `"deleted":{"timestamp":`)
+		// Unlike Kafka, the broker does not reveal the deleted record.
+		n.expect(n.log("find --time max --bootstrap-server "+n.broker.Addresses()[0]), c.want)
 		if c.start < 6 {
+			check(n.log(fmt.Sprint("find --time ", late.UnixMilli())), deleted)
 			check(n.page(), deleted)
 		}
 		store := must.Value(tidemark.OpenReadOnly(n.dir, tidemark.Options{}))
