@@ -180,7 +180,10 @@ func TestConvert(t *testing.T) {
 			check(t, b.fs.Remove(dir+"/.kafka_cleanshutdown"))
 			check(t, b.fs.Remove(dir+"/"+layout.RecoveryPointFile))
 		}
-		check(t, b.fs.Remove(b.dirOf("orders-0")+"/"+layout.PartitionMetadataFile))
+		// Unlike in a real ZooKeeper cluster, the committed offsets of "orders" have a topic id, so it must keep that.
+		for _, partition := range []string{"wide-0", "wide-1", "wide-2"} {
+			check(t, b.fs.Remove(b.dirOf(partition)+"/"+layout.PartitionMetadataFile))
+		}
 		segments, err := listSegments(b.fs, b.dirOf("wide-0"))
 		check(t, err)
 		last := segments[len(segments)-1].path(layout.Log)
@@ -191,8 +194,8 @@ func TestConvert(t *testing.T) {
 		before := b.sums(t)
 		b.apply(t, b.convert)
 		got, want := b.result().view(t), maps.Clone(b.seen)
-		want["orders id"] = got["orders id"]
-		if got["orders id"] == b.seen["orders id"] {
+		want["wide id"] = got["wide id"]
+		if got["wide id"] == b.seen["wide id"] {
 			t.Error("the topic has no new id")
 		}
 		same(t, "view", want, got)
