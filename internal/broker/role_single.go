@@ -89,7 +89,7 @@ func (r *singleRole) start(ctx context.Context) (err error) {
 	if err := r.dirs.load(ctx, r.quorum.Image); err != nil {
 		return err
 	}
-	r.dirs.KeepMissingOffline(r.quorum.Image())
+	r.dirs.KeepMissingOffline(r.quorum.Image)
 	r.quorum.Subscribe(func(d *metadata.Delta, image *metadata.Image) {
 		r.service.Follow(d, image)
 		r.node.Follow(d, image)

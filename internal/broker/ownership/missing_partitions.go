@@ -8,8 +8,12 @@ import (
 
 // KeepMissingOffline keeps a single node from recreating the partitions whose directories were removed. Call it after
 // the logs are loaded.
-func (ds *Dirs) KeepMissingOffline(image *metadata.Image) {
-	var absent []logdir.NewPartition
+func (ds *Dirs) KeepMissingOffline(image func() *metadata.Image) {
+	ds.logs.KeepMissingOffline(func() []logdir.NewPartition { return ds.absentPartitions(image()) })
+}
+
+// absentPartitions returns the partitions that have no usable log.
+func (ds *Dirs) absentPartitions(image *metadata.Image) (absent []logdir.NewPartition) {
 	for topic := range image.Topics() {
 		for id, p := range topic.Partitions() {
 			n := logdir.NewPartition{Partition: kafka.TopicPartition{Topic: topic.Name, Partition: id}}
@@ -23,5 +27,5 @@ func (ds *Dirs) KeepMissingOffline(image *metadata.Image) {
 			absent = append(absent, n)
 		}
 	}
-	ds.logs.KeepMissingOffline(absent)
+	return absent
 }

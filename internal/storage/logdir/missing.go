@@ -12,14 +12,30 @@ import (
 
 // KeepMissingOffline finds the partitions of a single node whose directories have disappeared. They stay offline, like
 // broken links, because an empty log would use their offsets again. With Options.AcceptLost they are only logged. Call
-// it after [Manager.Load], with the partitions that have no log. Their Directory is zero unless a broker has
-// started or stopped since their creation.
-func (m *Manager) KeepMissingOffline(absent []NewPartition) {
+// it after [Manager.Load]. The check is repeated whenever a log directory comes back online.
+//
+// listAbsent returns the partitions that have no log. Their Directory is zero unless a broker has started or stopped
+// since their creation.
+func (m *Manager) KeepMissingOffline(listAbsent func() []NewPartition) {
+	m.mu.Lock()
+	m.listAbsent = listAbsent
+	m.mu.Unlock()
+	m.noteMissing(m.allDirs())
+}
+
+// noteMissing is the check of [Manager.KeepMissingOffline]. dirs may include a directory that is about to come online.
+func (m *Manager) noteMissing(dirs []*directory) {
+	m.mu.RLock()
+	listAbsent := m.listAbsent
+	m.mu.RUnlock()
+	if listAbsent == nil {
+		return
+	}
 	count := 0
-	for _, n := range absent {
-		d, end := m.lastHomeOf(n)
+	for _, n := range listAbsent() {
+		d, end := m.lastHomeOf(n, dirs)
 		// The checkpoints have no topic ids, and a crash may have come between the creation of a topic and its directory.
-		if d == nil || n.Directory == kafka.ZeroUUID && m.hasEarlierDir(n.Partition) {
+		if d == nil || n.Directory == kafka.ZeroUUID && m.hasEarlierDir(n.Partition, dirs) {
 			continue
 		}
 		f := foundDir{dir: d, partitionDir: n.Partition.String(), tp: n.Partition}
@@ -49,8 +65,8 @@ const missingAdvice = "is missing; stop the broker and put it back, or start onc
 	"recreate the partition empty"
 
 // hasEarlierDir reports whether a crash has left the directory of a deleted or stray partition of this name.
-func (m *Manager) hasEarlierDir(tp kafka.TopicPartition) bool {
-	return slices.ContainsFunc(m.allDirs(), func(d *directory) bool {
+func (m *Manager) hasEarlierDir(tp kafka.TopicPartition, dirs []*directory) bool {
+	return slices.ContainsFunc(dirs, func(d *directory) bool {
 		if d.clean.Found || m.failed(d) {
 			return false
 		}
@@ -61,15 +77,15 @@ func (m *Manager) hasEarlierDir(tp kafka.TopicPartition) bool {
 
 // lastHomeOf returns the log directory in which a partition without a log may have had records, or nil. It also returns
 // the highest offset that the checkpoints have for it.
-func (m *Manager) lastHomeOf(n NewPartition) (home *directory, end int64) {
+func (m *Manager) lastHomeOf(n NewPartition, dirs []*directory) (home *directory, end int64) {
 	tp := n.Partition
 	if _, err := m.Log(tp); !errors.Is(err, ErrUnknownPartition) || m.checkLink(tp) != nil ||
-		m.checkOnline(n.Directory) != nil {
+		m.checkOnlineIn(dirs, n.Directory) != nil {
 		return nil, 0 // the log exists or is offline
 	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	for _, d := range m.dirs {
+	for _, d := range dirs {
 		if future := m.futures[tp]; d.failure != nil || future != nil && future.dir == d {
 			continue // the checkpoint entries describe the future replica
 		}

@@ -85,11 +85,13 @@ func (m *Manager) SetMissingIDs(ids ...kafka.UUID) { m.missingIDs = ids }
 // checkOnline returns an *OfflineError if the directory with this id is not online. The zero id checks all directories.
 // An offline directory whose own id is unknown may be the one with this id, so it is reported unless an online
 // directory matches.
-func (m *Manager) checkOnline(id kafka.UUID) error {
+func (m *Manager) checkOnline(id kafka.UUID) error { return m.checkOnlineIn(m.allDirs(), id) }
+
+func (m *Manager) checkOnlineIn(dirs []*directory, id kafka.UUID) error {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	var offline *directory
-	for _, d := range m.dirs {
+	for _, d := range dirs {
 		switch {
 		case d.failure != nil && (id == kafka.ZeroUUID || !d.formatted || d.meta.DirectoryID == id):
 			offline = d

@@ -64,12 +64,17 @@ func (m *Manager) openReturned(d *directory) (*directory, error) {
 	if err != nil {
 		return nil, err
 	}
-	dirs := slices.Clone(m.allDirs())
-	dirs[slices.Index(dirs, d)] = returned
-	if err := checkIdentities(dirs); err != nil {
+	if err := checkIdentities(withReopened(m.allDirs(), d, returned)); err != nil {
 		return nil, errors.Join(err, returned.unlock())
 	}
 	return returned, nil
+}
+
+// withReopened returns a copy of dirs in which an offline directory is replaced with its reopened version.
+func withReopened(dirs []*directory, old, d *directory) []*directory {
+	dirs = slices.Clone(dirs)
+	dirs[slices.Index(dirs, old)] = d
+	return dirs
 }
 
 // stayOffline records why a retry failed. It logs the cause only if the cause has changed.
@@ -110,6 +115,7 @@ func (m *Manager) loadReturned(old, d *directory) error {
 		err = m.eachPartitionDir(others, func(f foundDir) error { return m.loadOther(m.loading, f, m.assign) })
 	}
 	if err = errors.Join(err, m.failureOf(d)); err == nil {
+		m.noteMissing(withReopened(m.allDirs(), old, d)) // before a checkpoint drops their entries
 		err = m.flushRecovered(d)
 	}
 	if err != nil {
@@ -139,9 +145,7 @@ func (m *Manager) abandon(d *directory) {
 // bringOnline replaces the offline directory with its reopened version.
 func (m *Manager) bringOnline(old, d *directory) {
 	m.mu.Lock()
-	dirs := slices.Clone(m.dirs)
-	dirs[slices.Index(dirs, old)] = d
-	m.dirs = dirs
+	m.dirs = withReopened(m.dirs, old, d)
 	in := m.partitionsIn(d)
 	m.mu.Unlock()
 	m.opts.Logger.Info("log directory is online again", "dir", d.path, "partitions", len(in))

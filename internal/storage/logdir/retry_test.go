@@ -1,6 +1,7 @@
 package logdir
 
 import (
+	"errors"
 	"io/fs"
 	"strings"
 	"sync/atomic"
@@ -8,6 +9,7 @@ import (
 	"testing"
 
 	"tidemark/internal/kafka"
+	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -115,5 +117,23 @@ func TestDiskWithoutTheIdentityOfTheNodeStaysOffline(t *testing.T) {
 	for _, text := range []string{"version=x", strings.Replace(own, "testcluster", "other", 1), own} {
 		must.Succeed(t, vfs.WriteFileAtomic(d.mem, name, []byte(text)))
 		d.retry(t, text == own)
+	}
+}
+
+func TestPartitionThatIsMissingFromALateDiskStaysOffline(t *testing.T) {
+	d := &lateDisk{mem: vfs.NewMem()}
+	fillPartition(t, d.mem, partitionA, 3, "/one", "/two")
+	remove(t, d.mem, "/one/a-0")
+	for restarts := range 2 { // the checkpoint entries must outlast a run
+		d.fails = func(faultfs.Op, string) bool { return true }
+		s := openManager(t, testOptions(faultfs.Wrap(d.mem, d), &byHand{}, "/one", "/two"))
+		s.KeepMissingOffline(func() []NewPartition { return []NewPartition{{Partition: partitionA}} })
+		d.fails = nil
+		s.RetryOffline()
+		must.Succeed(t, s.checkOnline(kafka.ZeroUUID))
+		if _, err := s.Create(partitionA, kafka.UUID{1}, commitlog.DefaultConfig()); !errors.As(err, new(*OfflineError)) {
+			t.Fatalf("after %d restarts, creating the partition again gives %v", restarts, err)
+		}
+		must.Succeed(t, s.Close(-1))
 	}
 }

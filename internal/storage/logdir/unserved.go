@@ -17,6 +17,8 @@ type unservedDirs struct {
 	strays map[kafka.TopicPartition][]string
 	// links holds the partitions whose directory is a broken link.
 	links map[kafka.TopicPartition]*brokenLink
+	// listAbsent is the argument of KeepMissingOffline, or nil.
+	listAbsent func() []NewPartition
 	// abandoned holds the logs that Close or a failed move has dropped, so that their log start offsets are still
 	// checkpointed.
 	abandoned map[kafka.TopicPartition]*entry

@@ -301,8 +301,9 @@ func TestMissingPartitionStaysOfflineUntilItIsDeleted(t *testing.T) {
 		}
 		s = openManager(t, testOptions(fsys, &byHand{}, "/one"))
 		// A full disk has prevented the creation of partitionB.
-		s.KeepMissingOffline([]NewPartition{{Partition: partitionA},
-			{Partition: partitionB, Directory: s.Directories()[0].ID}})
+		s.KeepMissingOffline(func() []NewPartition {
+			return []NewPartition{{Partition: partitionA}, {Partition: partitionB, Directory: s.Directories()[0].ID}}
+		})
 		_, err := s.Create(partitionA, kafka.UUID{1}, commitlog.DefaultConfig())
 		if !errors.As(err, new(*OfflineError)) || len(s.BrokenLinks()) != 1 {
 			t.Fatalf("after %d restarts: %v; offline partitions %v", restarts, err, s.BrokenLinks())
