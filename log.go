@@ -127,10 +127,16 @@ func (l *Log) Flush() error {
 
 // OffsetForTime returns the first record, in offset order, whose time is t or later. It returns false if there is none.
 // Like ListOffsets, it can return a transaction marker, which has the broker's time; [Log.Find] ignores those.
-// It can fail with [ErrClosed] or an I/O error.
+// It can fail with [ErrClosed] or an I/O error, and with [ErrCorrupt] if a missing segment may have held the record.
 func (l *Log) OffsetForTime(t time.Time) (Found, bool, error) {
 	found, ok, err := l.reader.OffsetForTime(t.UnixMilli(), l.EndOffset(), nil)
-	if !ok || err != nil {
+	if err != nil {
+		return Found{}, false, err
+	}
+	if !ok {
+		return Found{}, false, l.checkNoHoleBefore(l.EndOffset())
+	}
+	if err := l.checkNoHoleBefore(found.Offset); err != nil {
 		return Found{}, false, err
 	}
 	return Found{Offset: found.Offset, Time: timeOf(found.Timestamp)}, true, nil

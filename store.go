@@ -38,8 +38,12 @@ var (
 	// ErrDiskFull means that an append ran out of disk space. Nothing was appended, and appends succeed again once
 	// space is free.
 	ErrDiskFull = commitlog.ErrDiskFull
-	// ErrCorrupt means that a read reached a corrupt batch. The error also wraps a *record.CorruptError with the
-	// location. The records after the corruption can still be read from a later offset.
+	// ErrCorrupt means that a read reached a corrupt batch, or offsets whose segment file was removed or shortened. The
+	// error also wraps a *record.CorruptError with the location. The records after the corruption can still be read from
+	// a later offset.
+	//
+	// To get missing records back, close the store and put the files back. To give them up instead, remove the
+	// tidemark.missing.* files that [Open] has created in the partition's directory.
 	ErrCorrupt = commitlog.ErrCorruptMessage
 	// ErrClosed is returned by a closed store and by its logs.
 	ErrClosed = commitlog.ErrClosed
@@ -70,9 +74,14 @@ type Partition struct {
 	Number int32
 }
 
+func (p Partition) name() kafka.TopicPartition {
+	return kafka.TopicPartition{Topic: p.Topic, Partition: p.Number}
+}
+
 // Store is a log directory. Open it with [Open] or [OpenReadOnly].
 type Store struct {
 	dir      string
+	base     vfs.FS // lacks the changes that a read-only store keeps in memory
 	fs       vfs.FS
 	files    *filecache.Cache // shared by all logs
 	config   commitlog.Config
@@ -109,8 +118,10 @@ func Open(dir string, o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	assign := func(_ kafka.TopicPartition, id kafka.UUID) logdir.Assignment {
-		return logdir.Assignment{Assigned: true, TopicID: id, Config: s.config}
+	checkpoints := s.readCheckpoints()
+	assign := func(tp kafka.TopicPartition, id kafka.UUID) logdir.Assignment {
+		// A partition without a checkpoint may be a copy of a tiered or compacted one, whose gaps are no loss.
+		return logdir.Assignment{Assigned: true, TopicID: id, Config: s.config, Sole: checkpoints.Reached(tp).Certain}
 	}
 	if err := s.set.Load(context.Background(), assign); err != nil {
 		return nil, errors.Join(err, s.Close())
@@ -172,6 +183,7 @@ func newStore(dir string, o Options) (*Store, error) {
 	if s.fs == nil {
 		s.fs = vfs.OS()
 	}
+	s.base = s.fs
 	return s, nil
 }
 
@@ -269,7 +281,7 @@ func (s *Store) Log(topic string, partition int32) (*Log, error) {
 }
 
 func (s *Store) open(p Partition) (*Log, error) {
-	tp := kafka.TopicPartition{Topic: p.Topic, Partition: p.Number}
+	tp := p.name()
 	if s.set != nil {
 		log, err := s.set.Log(tp)
 		if err != nil {
@@ -285,8 +297,12 @@ func (s *Store) open(p Partition) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
+	missing, err := s.findHoles(p, partitionDir)
+	if err != nil {
+		return nil, err
+	}
 	reader, err := commitlog.OpenReader(commitlog.Options{FS: s.fs, Files: s.files, Dir: partitionDir, Topic: p.Topic,
-		Partition: p.Number, Config: s.config,
+		Partition: p.Number, Config: s.config, Missing: missing,
 		StartOffset: logdir.OwnStartOffset(s.fs, s.dir, partitionDir, starts[tp])})
 	if err != nil {
 		return nil, err

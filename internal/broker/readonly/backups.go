@@ -16,6 +16,7 @@ func (f *Inventory) addBackup(v *backup.View) error {
 		if f.paths[p.Name] != filepath.Join(v.Root, p.Name.String()) {
 			continue
 		}
+		delete(f.brokerPaths, p.Name)
 		indexed, err := p.IsIndexed()
 		if err != nil {
 			return err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"path/filepath"
 	"slices"
 
@@ -32,13 +33,14 @@ type Inventory struct {
 	dirs          []string                         // log directories, in the order they were found
 	partitionDirs map[string][]logdir.PartitionDir // by log directory
 	paths         map[kafka.TopicPartition]string
-	ids           map[string]kafka.UUID // topic ids from the directories
-	idFrom        map[string]string     // the directory that each id came from
-	nodeID        int32                 // from the first usable meta.properties, or -1
-	cluster       string                // from the same file, or ""
-	clusterFrom   string                // the log directory with that file
-	stored        *metadata.Image       // from the metadata log; empty if there is none
-	storedIn      string                // the log directory with that metadata log, or ""
+	brokerPaths   map[kafka.TopicPartition]string // the paths that are neither in a backup nor in a bucket
+	ids           map[string]kafka.UUID           // topic ids from the directories
+	idFrom        map[string]string               // the directory that each id came from
+	nodeID        int32                           // from the first usable meta.properties, or -1
+	cluster       string                          // from the same file, or ""
+	clusterFrom   string                          // the log directory with that file
+	stored        *metadata.Image                 // from the metadata log; empty if there is none
+	storedIn      string                          // the log directory with that metadata log, or ""
 	// unreadable is the error from reading the metadata log, if any. The stored image may then be out of date.
 	unreadable    error
 	backupConfigs map[string]map[string]string // by topic
@@ -107,6 +109,7 @@ func Find(fsys vfs.FS, nw network.Network, paths []string, point int, properties
 	if err := f.addDeleted(deleted); err != nil {
 		return nil, err
 	}
+	f.brokerPaths = maps.Clone(f.paths)
 	for _, v := range backups {
 		if err := f.addBackup(v); err != nil {
 			return nil, fmt.Errorf("serve read-only: %w", err)

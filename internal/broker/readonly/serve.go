@@ -56,12 +56,13 @@ func (f *Inventory) Open(o ownership.Options) (*ownership.Dirs, error) {
 
 // Load loads every log that was found, with its configs from the metadata log.
 func (f *Inventory) Load(ctx context.Context, dirs *logdir.Manager, node *config.Node) error {
+	findHoles := f.holeFinder(node)
 	return dirs.Load(ctx, func(tp kafka.TopicPartition, _ kafka.UUID) logdir.Assignment {
 		log, err := node.Topic(f.topicConfigs(tp.Topic))
 		if err != nil { // logged later, when the partition gets its role
 			log, _ = node.Topic(nil)
 		}
-		return logdir.Assignment{Assigned: true, TopicID: f.topicID(tp.Topic), Config: log}
+		return logdir.Assignment{Assigned: true, TopicID: f.topicID(tp.Topic), Config: log, Missing: findHoles(tp)}
 	})
 }
 

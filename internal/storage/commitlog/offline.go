@@ -39,6 +39,10 @@ func (r *Reader) loadOffline() error {
 	if err != nil {
 		return err
 	}
+	markers, err := r.coverMissing(found)
+	if err != nil {
+		return err
+	}
 	r.loadUndecided(found)
 	segments := r.openSegments(found)
 	end, endPos, err := endOfLastSegment(segments[len(segments)-1])
@@ -50,6 +54,10 @@ func (r *Reader) loadOffline() error {
 	r.setStart(r.start().At(max(r.o.StartOffset, segments[0].BaseOffset())))
 	if r.Tiered() && r.o.Tier != nil {
 		r.setStart(r.start().At(r.o.StartOffset))
+	}
+	if err := r.setHoles(markers); err != nil {
+		release(segments)
+		return err
 	}
 	return nil
 }

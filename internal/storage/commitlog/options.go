@@ -65,6 +65,9 @@ type Options struct {
 	// FindHoles makes Open look for missing files even though no other replica has their records. It needs the true
 	// Config and checkpoint entries. Without it, such a log has only the holes that an earlier Open has marked.
 	FindHoles bool
+	// Missing is the result of [MissingRanges], for a log whose FS keeps all changes in memory. Reads of those offsets
+	// fail. Unlike FindHoles, it also applies to [OpenReader].
+	Missing []selfheal.OffsetSpan
 
 	// Tier is used only if Config.RemoteStorageEnable is set. If it is nil, nothing is known about remote storage.
 	Tier RemoteLogSource

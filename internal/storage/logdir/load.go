@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/selfheal"
 	"tidemark/vfs"
 )
 
@@ -26,6 +27,8 @@ type Assignment struct {
 	Directory kafka.UUID
 	Config    commitlog.Config
 	Sole      bool // the partition has no replica on another node
+	// Missing is only for read-only mode; see commitlog.Options.Missing.
+	Missing []selfheal.OffsetSpan
 }
 
 // AssignFunc looks up a partition in the cluster metadata. topicID comes from its partition.metadata, and is zero if

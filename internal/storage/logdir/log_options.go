@@ -49,6 +49,7 @@ func (m *Manager) logOptions(f foundDir, whole vfs.Whole, a Assignment) commitlo
 	// In each of these cases the recovery point may be far too low, so corruption above it need not come from a crash.
 	o.KeepIntact = d.recoveryPointsLost || d.clean.Found || !a.Assigned || f.state != layout.Live
 	o.FindHoles = a.Assigned && a.Sole && f.state == layout.Live
+	o.Missing = a.Missing
 	if o.Replicated || o.FindHoles || !o.Clean {
 		o.FirstDirty = firstDirty(m.cleaner.FirstDirty(d.path, tp))
 	}

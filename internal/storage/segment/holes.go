@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"tidemark/record"
 )
 
 // IsHole reports whether the batches of the range are missing from the file. Pos is then where they belong.
-func (c Corruption) IsHole() bool { return c.Err != nil && c.Err.Reason == reasonMissing }
+func (c Corruption) IsHole() bool {
+	return c.Err != nil && strings.HasPrefix(c.Err.Reason, reasonMissing)
+}
 
 const reasonMissing = "records are missing because a segment file was removed or shortened"
 
@@ -20,8 +23,9 @@ func (s *Segment) Gaps(next int64) (gaps []Corruption, err error) {
 	from := s.base // the offset after it
 	resumeAt := func(offset int64) {
 		if from < offset {
+			reason := fmt.Sprintf("%s (offsets %d to %d)", reasonMissing, from, offset-1)
 			gaps = append(gaps, Corruption{Pos: end, End: end, From: from, To: offset,
-				Err: &record.CorruptError{File: s.LogName(), Pos: end, Offset: from, Reason: reasonMissing}})
+				Err: &record.CorruptError{File: s.LogName(), Pos: end, Offset: from, Reason: reason}})
 		}
 	}
 	err = s.EachIntact(func(pos int64, batch []byte) error {

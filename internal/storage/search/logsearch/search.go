@@ -50,7 +50,15 @@ func (s *Search) Run(ctx context.Context, r *commitlog.Reader, fn Visitor) (err 
 
 // readSegment searches one segment at a time, because a pause would waste the index lookups in later ones.
 func (s *Search) readSegment(ctx context.Context, r *commitlog.Reader, fn Visitor) error {
-	found, err := r.Candidates(commitlog.CandidateQuery{Filter: s.Filter, MaxSegments: 1})
+	filter := s.Filter
+	if c, pending := r.PendingRepair(s.From); pending && c.IsHole() { // no index can rule out the missing records
+		if c.From <= s.From {
+			s.From = min(c.To, s.To)
+			return fmt.Errorf("%w: %w", commitlog.ErrCorruptMessage, c.Err)
+		}
+		filter.To = min(filter.To, c.From)
+	}
+	found, err := r.Candidates(commitlog.CandidateQuery{Filter: filter, MaxSegments: 1})
 	if batchlog.AsCorruption(err) != nil { // corruption hides where the time range begins
 		to := min(r.SegmentEnd(s.From), s.To)
 		found = commitlog.Candidates{Ranges: []commitlog.Stretch{{End: maxReadBytes, From: s.From, To: to}}, Next: to}
@@ -65,7 +73,7 @@ func (s *Search) readSegment(ctx context.Context, r *commitlog.Reader, fn Visito
 		}
 	}
 	if found.Done {
-		s.From = s.To
+		s.From = max(s.From, filter.To)
 		return nil
 	}
 	s.From = max(s.From, found.Next)
