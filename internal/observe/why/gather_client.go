@@ -18,6 +18,8 @@ type ClientView struct {
 	Cluster *survey.Cluster
 	// Unreached is the number of unfenced brokers that the client could not reach. They do not count as up.
 	Unreached int
+	// FailedLookups are the partitions whose leader returns their offsets, but KAFKA_STORAGE_ERROR for a timestamp.
+	FailedLookups []kafka.TopicPartition
 	// Bootstrap is an address that works, for suggested commands. Secured is set if it needs SASL or TLS.
 	Bootstrap string
 	Secured   bool
@@ -66,7 +68,8 @@ func newClientGatherer(v *ClientView, q Question) *gatherer {
 	g := newSurveyGatherer(v.Cluster, q)
 	g.depth, g.summary, g.client = quick, v.Summary, v
 	g.addLimitation("Not checked: topics and groups that this user may not describe, and what only the brokers know: " +
-		"disk usage, logs, controllers, rejected requests and past rebalances. For those, use --admin or DIR.")
+		"disk usage, the contents of logs, controllers, rejected requests and past rebalances. For those, use --admin " +
+		"or DIR.")
 	return g
 }
 

@@ -16,6 +16,7 @@ var clientCauses = []cause{
 		[]rule{inGroups(subscribedOffsets, offsetBeyondEnd)}},
 	{"open-transaction", "Open transaction is blocking consumers", Consumers, quick,
 		[]rule{inGroups(subscribedOffsets, stoppedAtTransaction), pendingOffsets}},
+	{"missing-segment", "Segment files are missing", Consumers, quick, []rule{failedLookups}},
 	{"unstable-group", "Group is not stable", Consumers, quick, []rule{eachGroup(unstableGroup)}},
 	{"consumer-lag", "Group has unread records", Consumers, quick, []rule{eachGroup(unreadRecords)}},
 }

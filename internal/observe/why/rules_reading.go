@@ -83,6 +83,24 @@ func missingSegments(cs *clusterState, p *partition) *Finding {
 			"nothing:", cs.toolCommand("cluster accept-loss").Flag("--topic", p.Topic).Flag("--partition", p.Partition)))
 }
 
+// failedLookups reports missing segments as a client sees them, which cannot tell their offsets.
+func failedLookups(cs *clusterState, add func(*Finding)) {
+	for _, tp := range cs.client.FailedLookups {
+		reason := "segment files were removed or shortened"
+		if topic := cs.image.Topic(tp.Topic); topic != nil && len(topic.Partition(tp.Partition).Replicas) > 1 {
+			reason += ", or a corrupt batch is not yet repaired"
+		}
+		add(newFinding(Error, "Consumers of %s cannot read all its records, probably because %s: its leader fails "+
+			"timestamp lookups with KAFKA_STORAGE_ERROR.", tp, reason).
+			recommend(say("Run tidemark why with --admin or DIR for the offsets. If you have a copy of the files, stop the "+
+				"broker and put them back."),
+				suggest("Otherwise give up those offsets while Tidemark is running. This shows what would be lost, and "+
+					"changes nothing:",
+					cs.toolCommand("cluster accept-loss").Flag("--topic", tp.Topic).Flag("--partition", tp.Partition))).
+			forPartition(tp.Topic, tp.Partition))
+	}
+}
+
 // overdueTxn describes the oldest open transaction of a partition and how to end it. The description is "" if there is
 // none or it started recently. The coordinator's start time takes precedence, because producers may send old
 // timestamps.

@@ -54,6 +54,7 @@ func (c *checker) survey(ctx context.Context) {
 	}
 	c.addNodes(s)
 	c.readLogDirs(ctx, s)
+	c.findLostRecords(ctx, s)
 	c.view.Cluster = s
 }
 

@@ -14,6 +14,7 @@ import (
 	"tidemark/cmd/internal/cli/clitest"
 	"tidemark/internal/observe/why"
 	"tidemark/test/golden"
+	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/must"
 )
 
@@ -86,4 +87,14 @@ func TestWhyAsksTheAdminPort(t *testing.T) {
 	expectWhy(t, admin+" --group moved", 2, "", "responded with status 302")
 	expectWhy(t, admin+" --group foreign", 2, "", "sent no report")
 	expectWhy(t, admin+" --set a=b", 2, "", "need a DIR")
+}
+
+func TestWhyAsAClientFindsMissingSegments(t *testing.T) {
+	dir := brokertest.DirWithoutSegments(t, 2)
+	const finding = "error [missing-segment] Segment files are missing\n  Consumers of orders-0 cannot"
+	expectWhy(t, "--bootstrap-server "+brokertest.StartReadOnly(t, brokertest.DirWithoutSegments(t, 0)).Addresses()[0], 1,
+		finding, "")
+	expectWhy(t, "--bootstrap-server "+brokertest.Start(t, dir, nil).Addresses()[0], 1, finding, "1 finding in")
+	intact := brokertest.Start(t, brokertest.DirWithoutSegments(t), nil)
+	expectWhy(t, "--bootstrap-server "+intact.Addresses()[0], 0, "", "No problems found")
 }
