@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"fmt"
 	"math"
 
 	"tidemark/internal/base/await"
@@ -107,6 +108,9 @@ func (p *Partition) findRanges(log *commitlog.Log, source searchable, q RangeQue
 	}
 	// An index that was built from corrupt batches may exclude records that a repair will restore.
 	if c, pending := log.PendingRepair(q.From); pending && max(c.From, q.From) < found.Next {
+		if !log.HasPeers() { // only an operator can end the wait, so the client should not retry
+			return found, fmt.Errorf("%w: %w", commitlog.ErrCorruptMessage, c.Err)
+		}
 		return found, ErrAwaitingRepair
 	}
 	if n := len(found.Ranges); n > 0 && found.Ranges[n-1].To == end && hw < log.EndOffset() {

@@ -128,8 +128,12 @@ func isAny(err error, targets ...error) bool {
 	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 }
 
-// retriable includes UNKNOWN_SERVER_ERROR, with which Kafka reports a failure of object storage.
+// retriable includes UNKNOWN_SERVER_ERROR, with which Kafka reports a failure of object storage. It excludes
+// CORRUPT_MESSAGE, because a broker that can repair its log returns another error.
 func retriable(err error) bool {
+	if errors.Is(err, kerr.CorruptMessage) {
+		return false
+	}
 	return cli.IsTemporary(err) || errors.Is(err, kerr.UnknownServerError) && !errors.Is(err, ErrTimeout)
 }
 

@@ -17,6 +17,7 @@ import (
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
 	"tidemark/tidemarktest"
@@ -169,4 +170,14 @@ func positions(out string) string {
 		text = fmt.Appendln(text, columns[0], columns[1])
 	}
 	return string(text)
+}
+
+func TestSearchOfAClusterFailsAtAHoleWithoutRetries(t *testing.T) {
+	b := brokertest.Start(t, brokertest.DirWithoutSegments(t, 2), nil)
+	for _, filter := range []string{"", " --key k", " --key absent"} {
+		_, errs, status := callLog(t, "cat --topic orders --bootstrap-server "+b.Addresses()[0]+filter)
+		if status != 2 || !strings.Contains(errs, "offsets 2 to 4 were not read") || strings.Contains(errs, "gave up") {
+			t.Errorf("cat%s: status %d and\n%s", filter, status, errs)
+		}
+	}
 }
