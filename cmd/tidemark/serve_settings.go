@@ -63,7 +63,7 @@ func (o serveOptions) settings() (s settings, err error) {
 		return s, err
 	}
 	if _, overridden := set[config.RemoteRecoveryKey]; !overridden && !o.readOnly {
-		if err := config.RejectStoredTakeover(props); err != nil {
+		if err := config.RejectStoredTakeover(props, "--set"); err != nil {
 			return s, fmt.Errorf("%s: %w", o.config, err)
 		}
 	}

@@ -160,6 +160,13 @@ func TestChartRendersTheSameEachTime(t *testing.T) {
 	}
 }
 
+func TestChartPassesExtraArgs(t *testing.T) {
+	t.Parallel()
+	values := certs.File(t, []byte("extraArgs: [--set, tidemark.remote.recovery=local]"))
+	r := helm(t, "template", "a", *chart, repository, "--values="+values)
+	mentions(t, r.Stdout, "--log-format=text]\n          args: [\"--set\",\"tidemark.remote.recovery=local\"]\n")
+}
+
 func TestChartScrapesOverTLS(t *testing.T) {
 	t.Parallel()
 	r := helm(t, "template", "tidemark", *chart, repository, "--namespace=kafka",

@@ -130,7 +130,7 @@ func translateAs(in input, c convention) (*startConfig, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(s.rejectMissingBrokers(), s.checkNodeID(), s.planFormat(in)); err != nil {
+	if err := cmp.Or(s.rejectMissingBrokers(), s.rejectStoredTakeover(in), s.checkNodeID(), s.planFormat(in)); err != nil {
 		return nil, err
 	}
 	if err := s.fillTLS(in); err != nil {

@@ -146,3 +146,27 @@ func TestTemporaryMounts(t *testing.T) {
 		t.Errorf("got %q, of which %q are temporary", points, temporary)
 	}
 }
+
+func TestTakeoverOfABucketNeedsAnArgument(t *testing.T) {
+	const key, variable = "tidemark.remote.recovery=", "KAFKA_CFG_TIDEMARK_REMOTE_RECOVERY"
+	const argument = argumentsVariable + "=" + variable + "\n" + variable + "=local\n"
+	for text, refused := range map[string]bool{
+		"KAFKA_TIDEMARK_REMOTE_RECOVERY=local":    true,
+		variable + "=bucket":                      true,
+		"mounted " + key + "local":                true,
+		"fixed " + key + "bucket":                 true,
+		"edited " + key + "local":                 true,
+		argument + "fixed " + key + "bucket":      true,
+		argument + "edited " + key + "bucket":     true,
+		argument:                                  false,
+		argument + "mounted " + key + "bucket":    false,
+		"KAFKA_TIDEMARK_REMOTE_RECOVERY=rehearse": false,
+	} {
+		s, err := translate(parseInput(text))
+		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "/etc/kafka/docker/run --override "+key) {
+			t.Errorf("%q: %v", text, err)
+		} else if !refused && s.properties["tidemark.remote.recovery"] == "" {
+			t.Errorf("%q has no effect", text)
+		}
+	}
+}

@@ -41,6 +41,18 @@ func (s *startConfig) rejectMissingBrokers() error {
 		strings.Join(signs, "\n  "), s.variableFor("node.id"), s.variableFor(votersKey))
 }
 
+// rejectStoredTakeover accepts a takeover of the bucket only from an --override argument of the start script.
+func (s *startConfig) rejectStoredTakeover(in input) error {
+	stored := s.properties
+	if slices.Contains(strings.Fields(in.variables[argumentsVariable]), s.origin[config.RemoteRecoveryKey]) {
+		stored = in.edited // it overrides the arguments too
+	}
+	if err := config.RejectStoredTakeover(stored, "the command /etc/kafka/docker/run --override"); err != nil {
+		return s.nameVariables(err)
+	}
+	return nil
+}
+
 // validate checks the settings as the broker will, so that messages can name variables instead of keys. It removes the
 // keys that have no effect, or the broker would warn about them a second time.
 func (s *startConfig) validate() error {
