@@ -235,8 +235,11 @@ func operationPlans(t *testing.T, c *cluster.Cluster, o clusterOperator) {
 }
 
 func operationBlockingWrites(t *testing.T, c *cluster.Cluster, o clusterOperator) {
-	o.fill("orders", map[string]string{"min.insync.replicas": "2"}, []int32{4})
-	const advice = "--alter --topic orders --add-config min.insync.replicas=1"
+	o.fill("single", map[string]string{"min.insync.replicas": "2"}, []int32{4})
+	o.start(removeFourth + " --throttle 10KB").want(0)
+	c.DeleteTopic(t, "single")
+	o.fill("orders", map[string]string{"min.insync.replicas": "3"}, []int32{4, 1})
+	const advice = "--alter --topic orders --add-config min.insync.replicas=2"
 	for _, command := range []string{removeFourth, "set-replication-factor 3 --topic orders"} {
 		o.start(command+" --apply --throttle 10KB").want(1, "nothing was changed", advice)
 	}
@@ -248,7 +251,7 @@ func operationBlockingWrites(t *testing.T, c *cluster.Cluster, o clusterOperator
 }
 
 func operationUnderForeignRates(t *testing.T, c *cluster.Cluster, o clusterOperator) {
-	const rate, raise = "leader.replication.throttled.rate", "set-replication-factor 2 --topic orders"
+	const rate, raise = "leader.replication.throttled.rate", "set-replication-factor 3 --topic orders"
 	wantUnlimited := func(command string) {
 		t.Helper()
 		r := o.start(command)

@@ -30,6 +30,6 @@ func (p *Partition) Health() Health {
 		return Health{Follows: true, Stalled: p.stalled.Load() || p.withdrawn.Load(), Lag: p.lag.Load()}
 	default:
 		return Health{Leads: true, UnderReplicated: len(s.ISR) < len(s.Replicas)-s.Adding,
-			UnderMinISR: !s.enoughInSync(), AtMinISR: len(s.ISR) == min(s.MinInSyncReplicas, len(s.Replicas))}
+			UnderMinISR: !s.enoughInSync(), AtMinISR: len(s.ISR) == s.effectiveMinISR()}
 	}
 }

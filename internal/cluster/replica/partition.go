@@ -264,7 +264,17 @@ func (s State) notEnoughReplicas() error {
 
 // enoughInSync reports whether min.insync.replicas allows an append with acks=all.
 func (s State) enoughInSync() bool {
-	return len(s.ISR) >= min(s.MinInSyncReplicas, len(s.Replicas))
+	return len(s.ISR) >= s.effectiveMinISR()
+}
+
+// effectiveMinISR caps min.insync.replicas at the number of replicas. Unlike in Kafka, the target of a partition's only
+// replica does not count, or the partition would reject writes while it moves. That cannot mislead an election: the
+// move completes when the target joins the ISR, so it never becomes an eligible leader replica before.
+func (s State) effectiveMinISR() int {
+	if len(s.Replicas) == 2 && s.Adding == 1 {
+		return 1
+	}
+	return min(s.MinInSyncReplicas, len(s.Replicas))
 }
 
 func (s State) inSync(id int32) bool { return slices.Contains(s.ISR, id) }

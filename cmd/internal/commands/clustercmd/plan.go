@@ -224,8 +224,14 @@ const maxBlockedSeconds = 10
 
 // checkBlockedWrites rejects a plan that can block writes for long, and adds a warning if it does so briefly. The
 // effective min.insync.replicas is capped at the number of replicas, which includes those that are being added.
+// Tidemark does not count the target of a partition's only replica.
 func (r *runner) checkBlockedWrites(p *plan, s *snapshot) error {
-	blocked := filter(p.Moves, func(m move) bool { return len(m.From) < s.minISR(m.Topic) && len(adding(m)) > 0 })
+	blocked := filter(p.Moves, func(m move) bool {
+		if len(m.From) == 1 && len(adding(m)) == 1 && findBroker(s.brokers, m.From[0]).isTidemark {
+			return false
+		}
+		return len(m.From) < s.minISR(m.Topic) && len(adding(m)) > 0
+	})
 	if len(blocked) == 0 {
 		return nil
 	}

@@ -15,6 +15,7 @@ import (
 	"tidemark/cmd/internal/placement"
 	"tidemark/internal/base/lists"
 	"tidemark/internal/config"
+	"tidemark/internal/kafka/protocol"
 )
 
 const (
@@ -32,6 +33,7 @@ type broker struct {
 	features map[string]int16 // finalized levels
 	// ignoresDefaultRate is set before Kafka 3.9, where only a broker's own throttle rate has an effect (KAFKA-10190).
 	ignoresDefaultRate bool
+	isTidemark         bool
 
 	dirs         []*logDir
 	logs         map[partitionID]replicaLog
@@ -94,7 +96,7 @@ func (r *runner) readBroker(ctx context.Context, b *broker) (err error) {
 		}
 	}
 	request := kmsg.NewPtrApiVersionsRequest()
-	request.ClientSoftwareName, request.ClientSoftwareVersion = "tidemark", cli.Version
+	request.ClientSoftwareName, request.ClientSoftwareVersion = protocol.SearchSoftware, cli.Version // for isTidemark
 	versions, err := cli.Try[*kmsg.ApiVersionsResponse](ctx, r.broker(b.ID), request)
 	if err != nil {
 		return err
@@ -105,6 +107,9 @@ func (r *runner) readBroker(ctx context.Context, b *broker) (err error) {
 	}
 	b.ignoresDefaultRate = slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
 		return k.ApiKey == kmsg.Fetch.Int16() && k.MaxVersion < kafka39Fetch
+	})
+	b.isTidemark = slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
+		return k.ApiKey == protocol.KeyFindRanges
 	})
 	return responseError("read the features of broker "+brokerResource(b.ID), versions.ErrorCode, nil)
 }
