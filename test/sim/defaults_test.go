@@ -139,6 +139,39 @@ func TestErrorsNameTheDefaults(t *testing.T) {
 	})
 }
 
+func TestOnlyReplicaTakesWritesWhileItMoves(t *testing.T) {
+	runAndVerify(t, unconfigured(nil), func(t *testing.T, c *cluster.Cluster) {
+		c.CreateTopic(t, "t", nil, []int32{1})
+		c.FillTopic(t, "t", 1)
+		c.BlockReplication(c.Broker(2), c.Broker(1))
+		var move kadm.AlterPartitionAssignmentsReq
+		move.Assign("t", 0, []int32{2})
+		must.Succeed(t, must.Value(kadm.NewClient(c.Client(t)).AlterPartitionAssignments(t.Context(), move)).Error())
+		c.WaitFor(t, "t", "the move", func(p cluster.Partition) bool { return len(p.Replicas) == 2 })
+		must.Succeed(t, c.Client(t, kgo.RecordRetries(1)).ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
+		c.Heal()
+		c.WaitFor(t, "t", "the new leader", func(p cluster.Partition) bool { return p.Leader == 2 })
+		c.CheckTopic(t, "t", 2)
+	})
+}
+
+func TestTopicOfASingleNodeIsRestoredWithTheDefaults(t *testing.T) {
+	runAndVerify(t, unconfigured(nil), func(t *testing.T, c *cluster.Cluster) {
+		c.CreateTopic(t, "t", nil, []int32{1})
+		c.FillTopic(t, "t", 5)
+		dir, server := t.TempDir(), "--bootstrap-server="+c.Broker(1).Addr
+		for _, args := range [][]string{{"create", server, dir}, {"restore", server, "--topic=t", "--as=u", "--apply", dir}} {
+			if r := c.Tidemark(t, "backup", args...); r.Exit != 0 || strings.Contains(r.Stdout, "min.insync.replicas") {
+				t.Fatalf("%v: %+v", args, r)
+			}
+		}
+		if replicas := c.Partitions(t, "u")[0].Replicas; len(replicas) != 3 {
+			t.Errorf("the replicas are %v", replicas)
+		}
+		c.CheckTopic(t, "u", 5)
+	})
+}
+
 // Two replicas lose unsynced records in a power loss, and are then told to sync. That must not make them look complete.
 func TestFsyncSetDuringAnOutage(t *testing.T) {
 	restart := func(o outage, nodes ...*cluster.Node) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"tidemark/internal/cluster/metadata/controller"
@@ -84,6 +85,9 @@ func (r *backupRestore) addStoredRecords() error {
 		return err
 	}
 	cluster = oldconfig.TranslateBroker(plain.Node(), cluster, false, r.noteFor("all brokers"))
+	if _, minISR := r.leastReplication(); minISR > 1 && cmp.Or(cluster[minISRKey], "1") == "1" {
+		cluster[minISRKey] = strconv.Itoa(minISR)
+	}
 	r.records = append(r.records, configRecords(metadata.ClusterConfigs, cluster)...)
 	r.defaults, _ = plain.Node().WithDynamic(cluster, nil) // a broker also ignores the values that it rejects
 	r.server, _ = r.Settings.Node().WithDynamic(cluster, nil)
@@ -92,6 +96,24 @@ func (r *backupRestore) addStoredRecords() error {
 			"authorizer.class.name=%s", config.StandardAuthorizer)
 	}
 	return nil
+}
+
+// leastReplication returns the lowest replication factor and min.insync.replicas of the restored cluster. The backup of a
+// single node gets those of a new cluster, whose nodes do not sync.
+func (r *backupRestore) leastReplication() (factor, minISR int) {
+	if !r.point.OfSingleNode() {
+		return 1, 1
+	}
+	defaultFactor, defaultMinISR := config.ReplicationDefaults(len(r.Brokers))
+	factor, minISR = int(defaultFactor), int(defaultMinISR)
+	node := r.Settings.Node()
+	if node.IsSet(config.ReplicationFactorKey) {
+		factor = int(node.Broker().DefaultReplicationFactor)
+	}
+	if node.IsSet(minISRKey) {
+		minISR = int(node.InitialMinISR())
+	}
+	return factor, minISR
 }
 
 func (r *backupRestore) addTopics() error {
@@ -143,12 +165,13 @@ func IsTieringKey(key string) bool {
 func (r *backupRestore) addPartitions() error {
 	logs, err := r.From.Logs(r.point)
 	place := replicaPlacer(r.Brokers)
+	leastReplicas, _ := r.leastReplication()
 	for _, stored := range logs {
 		t, l := r.byName[stored.Name.Topic], &backupLog{Log: stored}
 		if t == nil {
 			continue
 		}
-		replicas := place(t.Replicas)
+		replicas := place(max(t.Replicas, leastReplicas))
 		state := &metadata.Partition{Replicas: replicas, ISR: replicas, Leader: replicas[0], LeaderEpoch: l.newEpoch() + 1}
 		for _, id := range replicas {
 			state.Directories = append(state.Directories, r.deriveID(id))

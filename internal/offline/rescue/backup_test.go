@@ -138,6 +138,17 @@ func TestRestoredNodeCanBeBackedUpAgain(t *testing.T) {
 	}
 }
 
+func TestBackupOfASingleNodeIsReplicatedInACluster(t *testing.T) {
+	d := newDisk()
+	d.serve(t, startTidemark, func(c *client) { c.create("orders", 1) })
+	b := d.backUp(t, withClusterConfig(minISRKey, "1"))
+	b.Brokers, b.Controllers = map[int32]string{1: "", 2: "", 3: ""}, []int32{1, 2, 3}
+	image := d.restored(t, b).image(t)
+	minISR, _ := image.Config(metadata.ClusterConfigs).Get(minISRKey)
+	same(t, "min.insync.replicas", "2", minISR)
+	same(t, "replicas", 3, len(image.Topic("orders").Partition(0).Replicas))
+}
+
 func TestRestoreEndsOpenTransactions(t *testing.T) {
 	d, ids := newDisk(), map[string]int64{}
 	d.serve(t, startTidemark, func(c *client) {

@@ -44,7 +44,8 @@ func (r *topicRestore) prepareTopic() (*configPlan, error) {
 }
 
 // createTopic first only validates the request, to find the configs and the highest replication factor, up to the saved
-// one, that the cluster accepts. It then creates the topic with its final configs.
+// one, that the cluster accepts. A topic of a single node gets the cluster's default instead. It then creates the topic
+// with its final configs.
 func (r *topicRestore) createTopic(wanted map[string]string) (*configPlan, error) {
 	var response kadm.CreateTopicResponse
 	replicas := max(r.topic.Replicas, 1)
@@ -55,6 +56,11 @@ func (r *topicRestore) createTopic(wanted map[string]string) (*configPlan, error
 			response = all[r.As]
 			return cmp.Or(err, withMessage(response.Err, response.ErrMessage))
 		})
+	}
+	if r.point.OfSingleNode() {
+		replicas = -1
+		_ = request(nil) // the next request reports any error
+		replicas = max(int(response.ReplicationFactor), 1)
 	}
 	err := r.dropRejected(wanted, func(configs map[string]*string) error {
 		err := request(configs)
