@@ -21,6 +21,14 @@ func TestMistakeInLogDirsStartsNoEmptyCluster(t *testing.T) {
 		"log.dir=data;more":                         "commas separate directories",
 		"log.dirs=data\nmetadata.log.dir=$META":     "~ and variables are not expanded",
 		"log.dirs=data\\\nssl.key.password=hunter2": "if its line ends with a backslash",
+		"log.dirs=data#SSD":                         "write plain paths",
+		"log.dirs=data /more":                       "write plain paths",
+		"log.dirs=file:///data":                     "write plain paths",
+		"log.dirs={{ data_dir }}":                   "write plain paths",
+		"log.dirs=$(DIR)":                           "write plain paths",
+		"log.dirs=":                                 "log.dirs is empty",
+		"KAFKA_LOG_DIRS=data":                       "did you mean log.dirs?",
+		"log.directory=data":                        "did you mean log.dirs?",
 		"logs.dir=data":                             "did you mean log.dirs?",
 		"log_dirs=data":                             "did you mean log.dirs?",
 		"LOG.DIR=data":                              "did you mean log.dirs?",
@@ -33,6 +41,11 @@ func TestMistakeInLogDirsStartsNoEmptyCluster(t *testing.T) {
 				t.Errorf("%s with %q: exit status %d, %s%s", command, line, status, out, errs)
 			}
 		}
+	}
+	mustWrite(t, "server.properties", []byte("node.id=1\nlog.dirs=data  # SSD\n"))
+	format := "kafka-storage format --standalone --ignore-formatted -t 4L6g3nShT-eMCtK--X86sw -c server.properties"
+	if out, errs, status := call(t, "", strings.Fields(format)...); status != 1 || !strings.Contains(out+errs, "mistake") {
+		t.Errorf("%s: exit status %d, %s%s", format, status, out, errs)
 	}
 	if files := must.Value(os.ReadDir(home)); len(files) != 1 {
 		t.Errorf("the refused starts have left %v", files)

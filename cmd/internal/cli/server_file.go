@@ -35,15 +35,15 @@ var (
 func LogDirWarnings(props map[string]string) (warnings []string) {
 	for _, dir := range append(config.LogDirs(props), strings.TrimSpace(props["metadata.log.dir"])) {
 		// A stray backslash may have joined the next line, which may hold a secret.
-		if why := LogDirMistake(dir); why != "" && !strings.Contains(dir, "=") {
+		if why := logDirMistake(dir); why != "" && !strings.Contains(dir, "=") {
 			warnings = append(warnings, fmt.Sprintf("the log directory is literally named %s: %s", dir, why))
 		}
 	}
 	return warnings
 }
 
-// LogDirMistake returns why the name of a log directory is probably a mistake, or "".
-func LogDirMistake(dir string) string {
+// logDirMistake returns why the name of a log directory is probably a mistake, or "".
+func logDirMistake(dir string) string {
 	switch {
 	case shellName().MatchString(dir):
 		return "~ and variables are not expanded; use an absolute path"

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"strings"
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/argparse"
@@ -48,6 +49,9 @@ func format(env *cli.Env, n node, values argparse.Values) (err error) {
 	f := formatter{node: n, cluster: values["--cluster-id"]}
 	if f.cluster == "" {
 		return errors.New("--cluster-id is empty: create an id with kafka-storage random-uuid")
+	}
+	if err := cli.CheckNewLogDirs(map[string]string{"log.dirs": strings.Join(n.dirs, ",")}); err != nil {
+		return err
 	}
 	if f.bootstrap, err = parseBootstrap(values); err != nil {
 		return err
