@@ -18,7 +18,7 @@ func TestLinesOfAMistakenCluster(t *testing.T) {
 		props := brokertest.MemberProperties(t, first.Addresses()[1])
 		props["min.insync.replicas"], props[brokertest.AdminKey] = "3", "127.0.0.1:0"
 		second := brokertest.StartAudited(t, props)
-		for _, want := range []string{`stored a lower default" key=min.insync.replicas stored=2`,
+		for _, want := range []string{`stored another default" key=min.insync.replicas stored=2`,
 			" advertised=[PLAINTEXT://" + second.Addresses()[0] + "] page=" + second.WebURL() + " "} {
 			if !strings.Contains(second.Log.String(), want) {
 				t.Errorf("want %s in\n%s", want, second.Log)

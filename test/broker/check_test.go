@@ -77,7 +77,7 @@ func TestCheckGivesTheWarningsOfTheStart(t *testing.T) {
 			a.ClusterID = "other"
 			wanted := []string{"ignoring the configured cluster id"}
 			if kind != brokertest.SingleNode {
-				wanted = append(wanted, "a lower default")
+				wanted = append(wanted, "another default")
 			}
 			compare(wanted...)
 		})

@@ -103,8 +103,8 @@ func WarnOfStoredMinISR(log *slog.Logger, node *config.Node, image *metadata.Ima
 	const key = "min.insync.replicas"
 	text, _ := image.Config(metadata.ClusterConfigs).Get(key)
 	static, _ := node.Topic(nil) // only overrides can be invalid
-	if stored, err := strconv.Atoi(text); err == nil && stored < int(static.MinInsyncReplicas) {
-		log.Warn("config has no effect, because the cluster has stored a lower default", "key", key, "stored", stored,
+	if stored, err := strconv.Atoi(text); err == nil && node.IsSet(key) && stored != int(static.MinInsyncReplicas) {
+		log.Warn("config has no effect, because the cluster has stored another default", "key", key, "stored", stored,
 			"next", fmt.Sprintf("tidemark kafka-configs --bootstrap-server HOST:PORT --alter --broker-defaults "+
 				"--add-config %s=%d", key, static.MinInsyncReplicas))
 	}

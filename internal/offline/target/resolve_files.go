@@ -17,7 +17,8 @@ import (
 var dirFiles = []string{
 	checkpoint.MetaPropertiesFile, checkpoint.RecoveryPointFile, checkpoint.HighWatermarkFile,
 	checkpoint.LogStartOffsetFile, checkpoint.CleanerOffsetFile, layout.BootstrapFile, checkpoint.CleanShutdownFile,
-	layout.LockFile, layout.LocalStartsFile, layout.SyncedLogsFile, layout.RemoteDeletionsFile, layout.RemoteCheckedFile, layout.RehearsalFile,
+	layout.LockFile, layout.LocalStartsFile, layout.SyncedLogsFile, layout.RemoteDeletionsFile, layout.RemoteCheckedFile,
+	layout.RehearsalFile,
 	layout.SyncedReplicasFile, layout.ConventionFile,
 }
 

@@ -41,8 +41,8 @@ type Options struct {
 	// GroupCommit makes the caller responsible for flush.messages; see commitlog.Options.FlushSlots.
 	GroupCommit bool
 
-	// LastBrokerEpoch, if not nil, returns the epoch of the broker's last registration before this run, or -1. Load uses it
-	// to find out whether that run synced its appends; see [Manager.RecordSyncedLogs].
+	// LastBrokerEpoch, if not nil, returns the epoch of the broker's last registration before this run, or -1. Load uses
+	// it to find out whether that run synced its appends; see [Manager.RecordSyncedLogs].
 	LastBrokerEpoch func() int64
 	// SyncsBegan, if not nil, is called when logs are created with flush.messages=1, or get that config. It must not
 	// block.

@@ -47,6 +47,8 @@ type lookup struct {
 	// falseNone are times for which Kafka says that there is no record, and there is one: the one class of responses in
 	// which Tidemark differs, see doc/reference/differences.md.
 	falseNone []int64
+	// deletedMax is the offset of the deleted record that Kafka returns for the largest time (KAFKA-21425), or 0.
+	deletedMax int64
 }
 
 const maxTime = -3 // asks for the largest time; below t0 it is not taken relative
@@ -76,8 +78,8 @@ func lookups() []lookup {
 		{name: "trimmed inside a batch", batches: []batch{at(0, 10, 20), at(5)}, trim: 2,
 			ask: []int64{0, 5, maxTime}, want: []int64{2, 2, 2}},
 		{name: "largest time trimmed away", batches: []batch{at(0, 10, 20), at(5)}, trim: 3, ask: []int64{maxTime},
-			want: []int64{2}},
-		{name: "largest time in an earlier segment", trim: 2, ask: []int64{maxTime}, want: []int64{1},
+			want: []int64{3}, deletedMax: 2},
+		{name: "largest time in an earlier segment", trim: 2, ask: []int64{maxTime}, want: []int64{4}, deletedMax: 1,
 			configs: []string{"segment.bytes", "1048576"},
 			batches: []batch{large(at(10)), at(60, 50), large(at(58)), large(at(59))}},
 		{name: "after the last record", batches: []batch{at(0)}, ask: []int64{1}, want: []int64{-1}},
@@ -136,13 +138,16 @@ func (w *wireTest) lookUp(t *testing.T, l lookup, topic string, d, want int64) {
 	}
 	ask := listOffsets(7, -1, 0, topic, offsetQuery{0, ts, -1})
 	wants := [2]int64{want, want}
-	if slices.Contains(l.falseNone, d) {
+	switch {
+	case slices.Contains(l.falseNone, d):
 		wants[0] = -1
-		if pair.Twin() {
-			wants[1] = -1
-		}
-	} else {
+	case d == maxTime && l.deletedMax > 0:
+		wants[0] = l.deletedMax
+	default:
 		w.same(t, fmt.Sprintf("%s: time %d", l.name, d), ask, hideAppendTime)
+	}
+	if pair.Twin() {
+		wants[1] = wants[0]
 	}
 	for i, s := range w.sides {
 		answer, ok := s.ask(t, ask(s)).(*kmsg.ListOffsetsResponse)

@@ -11,7 +11,7 @@ type Options struct {
 	NodeID                   int32
 	DefaultPartitions        int32                   // num.partitions
 	DefaultReplicationFactor int16                   // default.replication.factor
-	FollowsOffsetsTopic      bool                    // default.replication.factor is not set; see config.ReplicationDefaults
+	FollowsOffsetsTopic      bool                    // see config.ReplicationDefaults
 	InitialMinISR            int32                   // min.insync.replicas of a new cluster; 0 means MinInsyncReplicas
 	MinInsyncReplicas        int32                   // static min.insync.replicas
 	UncleanLeaderElection    bool                    // static unclean.leader.election.enable
