@@ -344,3 +344,44 @@ func TestAbortedRecordsStayHiddenWhicheverByteOfTheMarkerIsCorrupt(t *testing.T)
 		}
 	}
 }
+
+// The corrupt marker is the last batch of its segment, or lies inside the last segment.
+func TestRepairDoesNotGuessACorruptMarker(t *testing.T) {
+	for i := range 8 {
+		commit, rolls, keepsDerived := i&1 != 0, i&2 != 0, i&4 != 0
+		l := newTxnLog(t)
+		l.write(1, true, 2)
+		l.end(1, commit)
+		name := layout.FileName(0, layout.Log)
+		end := len(offlinetest.Read(t, l.fs, txnDir, name))
+		if rolls {
+			must.Succeed(t, l.log.Roll())
+		}
+		l.write(1, true, 2)
+		l.end(1, !commit)
+		l.stop(true)
+		data := offlinetest.Read(t, l.fs, txnDir, name)
+		copy(data[end-8:], "bad")
+		offlinetest.Replace(t, l.fs, txnDir+"/"+name, data)
+		for _, e := range must.Value(l.fs.ReadDir(txnDir)) {
+			if _, kind, _ := layout.ParseFile(e.Name()); !keepsDerived && (kind == layout.TxnIndex || kind == layout.Snapshot) {
+				must.Succeed(t, l.fs.Remove(txnDir+"/"+e.Name()))
+			}
+		}
+		for repairs := 1; repairs <= 2; repairs++ {
+			_, _, _, err := offlinetest.Repair(t, l.fs, txnDir, true)
+			must.Succeed(t, err)
+			var got []int64
+			err = inspect.Cat(l.fs, offlinetest.Target(t, l.fs, txnDir), commitlog.DefaultConfig(),
+				inspect.CatOptions{Committed: true}, func(r inspect.Record) error { got = append(got, r.Offset); return nil })
+			ok := got == nil && err != nil && strings.Contains(err.Error(), "transaction at offset 0 is unknown")
+			if !commit && keepsDerived { // the transaction index proves the abort
+				ok = err == nil && slices.Equal(got, []int64{3, 4})
+			}
+			if !ok {
+				t.Errorf("commit %t, roll %t, derived files %t, %d repairs: offsets %v, error %v", commit, rolls,
+					keepsDerived, repairs, got, err)
+			}
+		}
+	}
+}

@@ -36,6 +36,11 @@ func newOutcomeReader(fsys vfs.FS, t target.Target, listing *rawlog.Listing) *ou
 	for _, missing := range t.Missing { // no broker may have marked them yet
 		r.marks = append(r.marks, layout.Undecided{From: missing.First, To: missing.Last + 1})
 	}
+	for _, name := range listing.Others { // a repair leaves only a hole marker
+		if offset, ok := layout.ParseHoleMarker(name); ok {
+			r.marks = append(r.marks, layout.Undecided{From: offset, To: offset + 1})
+		}
+	}
 	r.near = r.newScanner(0, nil)
 	return r
 }

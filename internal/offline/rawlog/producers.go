@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 
 	"tidemark/internal/kafka"
+	"tidemark/internal/storage/format/batchlog"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/index"
 	"tidemark/record"
@@ -103,6 +105,12 @@ func ReplayTo(fsys vfs.FS, dir string, tp kafka.TopicPartition, start, end int64
 			if entry, err = c.Batch(); err != nil {
 				return nil, err
 			}
+			if !record.ValidCRC(entry) {
+				if err := c.reportCorruptMarker(); err != nil {
+					return nil, err
+				}
+				continue
+			}
 		}
 		if _, _, err := r.Batch(c.Header(), entry); err != nil {
 			return nil, err
@@ -110,4 +118,17 @@ func ReplayTo(fsys vfs.FS, dir string, tp kafka.TopicPartition, start, end int64
 	}
 	r.m.SetEndOffset(end)
 	return r, c.Err()
+}
+
+// reportCorruptMarker passes the current batch, whose checksum is wrong, to Options.OnCorruption.
+func (c *Cursor) reportCorruptMarker() error {
+	h := c.Header()
+	pos := c.r.Pos()
+	corrupt := &record.CorruptError{File: c.segments[c.current].path(layout.Log), Pos: pos, Offset: h.BaseOffset,
+		Reason: batchlog.WrongChecksum}
+	if c.o.OnCorruption == nil {
+		return corrupt
+	}
+	return c.o.OnCorruption(Corruption{Err: corrupt, From: h.BaseOffset, To: h.BaseOffset + 1,
+		End: pos + int64(h.SizeBytes)})
 }

@@ -17,6 +17,7 @@ import (
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/format/producerstate"
+	"tidemark/internal/storage/integrity/dataloss"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -79,6 +80,9 @@ func (p *partitionPlan) planSegment(r *verify.SegmentReport, i int) error {
 	if changed {
 		l.planHoleMarker(p.listing.NextBase(i) < 0)
 		l.planLog()
+	}
+	if l.mayRemoveMarker() && !l.wrong(layout.TxnIndex) { // only the old entries show how that transaction has ended
+		delete(built, layout.TxnIndex)
 	}
 	l.planIndexes(built, changed)
 	return nil
@@ -228,21 +232,46 @@ func (l *logRepair) planHoleMarker(last bool) {
 	marked := int64(-1)
 	for _, b := range l.r.Ranges {
 		offset := max(b.Least, l.r.Base)
-		if t.IsMetadata() || !losesRecords(b) || offset == marked {
+		if t.IsMetadata() || offset == marked {
 			continue
 		}
 		switch replicas := l.p.settings.Replicas(t); {
-		case replicas <= 1 && l.mayEndTransaction(b, offset):
+		case losesRecords(b) && replicas <= 1 && l.mayEndTransaction(b, offset):
 			l.planMarkerFile(offset, "", "create it, because the removed bytes may have ended a transaction; choose its "+
 				"outcome with tidemark cluster accept-loss")
-		case replicas != 1:
+		case losesRecords(b) && replicas != 1:
 			l.planMarkerFile(offset, layout.DiscardedHole,
 				"create it, so that the broker fetches the removed records from another replica")
+		case replicas == 1 && l.shortensRecordedEnd(b, offset, last):
+			l.planMarkerFile(offset, layout.DiscardedHole,
+				"create it, so that the broker does not take the shorter file for a loss")
 		default:
 			continue
 		}
 		marked = offset
 	}
+}
+
+// shortensRecordedEnd reports whether the removal of a corrupt range that begins at an offset makes the segment end
+// earlier than a checkpoint or the manifest says.
+func (l *logRepair) shortensRecordedEnd(b verify.BadRange, offset int64, last bool) bool {
+	if b.Least > b.Most || !slices.Contains(l.removed, [2]int64{b.From, l.size}) {
+		return false
+	}
+	if !last {
+		return slices.Contains(l.p.listing.Others, layout.ManifestFile)
+	}
+	dir, _ := dataloss.ReadDir(l.p.fs, l.p.target.LogDir, func(string, error) {}) // verification reports the errors
+	return dir.Reached(l.p.target.TopicPartition()).Offset > offset
+}
+
+// mayRemoveMarker reports whether a removed range that batches follow may have ended a transaction.
+func (l *logRepair) mayRemoveMarker() bool {
+	isLast := l.r.Base == l.p.listing.Logs[len(l.p.listing.Logs)-1]
+	return slices.ContainsFunc(l.r.Ranges, func(b verify.BadRange) bool {
+		return slices.Contains(l.removed, [2]int64{b.From, b.To}) && b.Least <= b.Most && (b.To < l.size || !isLast) &&
+			l.mayEndTransaction(b, max(b.Least, l.r.Base))
+	})
 }
 
 // mayEndTransaction reports whether a transaction is open at a corrupt range that begins at an offset, unless the range

@@ -45,7 +45,8 @@ func (s *Settings) NoteMissing(targets []Target) (all []Omission) {
 		targets[i].Missing = find(t)
 		for _, r := range targets[i].Missing {
 			all = append(all, t.OmitOffsets(Gap, r.First, r.Last+1,
-				"offsets %d to %d are missing, because segment files were removed or shortened", r.First, r.Last))
+				"offsets %d to %d are missing, because segment files were removed or shortened, or a repair has removed "+
+					"corrupt batches", r.First, r.Last))
 		}
 	}
 	return all

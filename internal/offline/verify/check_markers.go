@@ -80,9 +80,10 @@ func (m *markerCheck) abort(x *producerCheck, c *segmentCheck, h record.Header) 
 // reportUnmatched reports the remaining entries that end before offset, because no marker matched them.
 func (m *markerCheck) reportUnmatched(x *producerCheck, c *segmentCheck, offset int64) {
 	for ; m.at < len(x.file) && x.file[m.at].LastOffset < offset; m.at++ {
-		t := x.file[m.at]
-		m.add(x, c, TxnEntryWrong, t.LastOffset,
-			"invalid transaction index entry "+txnText(t)+": the log has no such abort marker", hidesRecords)
+		if t := x.file[m.at]; !c.lostBatchAt(t.LastOffset) {
+			m.add(x, c, TxnEntryWrong, t.LastOffset,
+				"invalid transaction index entry "+txnText(t)+": the log has no such abort marker", hidesRecords)
+		}
 	}
 }
 

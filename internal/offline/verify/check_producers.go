@@ -179,11 +179,21 @@ func (x *producerCheck) missing(c *segmentCheck, t index.AbortedTxn) {
 // extra reports an entry for which the replay found no abort. If the initial state is unknown, a transaction that began
 // before the segment is accepted.
 func (x *producerCheck) extra(c *segmentCheck, t index.AbortedTxn) {
-	if !x.known && t.FirstOffset < c.base {
+	if !x.known && t.FirstOffset < c.base || c.lostBatchAt(t.LastOffset) {
 		return
 	}
 	x.deferFinding(c, TxnEntryWrong, t.LastOffset,
 		"invalid transaction index entry "+txnText(t)+": the log has no such abort marker", hidesRecords)
+}
+
+// lostBatchAt reports whether the batch at an offset is corrupt, or a repair has removed it. An index entry for it is
+// then the only proof of an abort.
+func (c *segmentCheck) lostBatchAt(offset int64) bool {
+	if slices.ContainsFunc(c.report.Ranges, func(b BadRange) bool { return b.Least <= offset && offset <= b.Most }) {
+		return true
+	}
+	_, err := c.fs.Stat(filepath.Join(c.target.Dir, layout.HoleMarkerName(offset)))
+	return err == nil
 }
 
 // deferFinding holds a finding back until it is known whether the segment was compacted.
