@@ -153,9 +153,9 @@ func cutFiles(cs *clusterState, p *partition) *Finding {
 		files += " (" + strings.Join(p.CutNames, ", ") + ")"
 	}
 	finding := cs.wastedSpaceFinding(p.CutBytes,
-		"%s keeps %s that were truncated from its log in %s, which retention never "+
-			"deletes.", p, size(p.CutBytes), files).
-		advise("Remove %s/cut-* once you are sure that you need none of those records; that deletes them permanently.",
+		"%s keeps %s that were truncated from its log in %s.", p, size(p.CutBytes), files).
+		advise("Remove %s/cut-* once you are sure that you need none of those records; that deletes them permanently. "+
+			"Otherwise the broker deletes each file when its records expire, which compaction does not cause.",
 			shell.Quote(p.dir))
 	for _, name := range p.CutNames {
 		finding.Files = append(finding.Files, filepath.Join(p.dir, name))
