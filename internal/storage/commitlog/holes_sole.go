@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"maps"
+	"math"
 	"slices"
 
 	"tidemark/internal/storage/format/checkpoint"
@@ -58,13 +59,20 @@ func (r *Reader) findSoleLosses(known *dataloss.Log, orphans []int64) (lost, exp
 		switch {
 		case err != nil && !errors.Is(err, fs.ErrNotExist):
 			return nil, nil, err
-		case err == nil && known.TailWasCut(gap.Segment, info.Size()), err != nil && known.WasDeleting(gap.Segment):
+		case err == nil && (known.TailWasCut(gap.Segment, info.Size()) || r.wasDiscarded(gap.From)),
+			err != nil && known.WasDeleting(gap.Segment):
 			explained = append(explained, gap)
 		default:
 			lost = append(lost, gap)
 		}
 	}
-	return lost, explained, nil
+	shortened, err := r.findShortened(known, seals, lost)
+	return append(lost, shortened...), explained, err
+}
+
+// wasDiscarded reports whether a repair has left a marker for the records that it removed from an offset on.
+func (r *Reader) wasDiscarded(offset int64) bool {
+	return r.marksDiscardedHole(layout.HoleMarkerName(offset))
 }
 
 // MissingRanges returns the offsets that the log in a directory has certainly lost, in order, and changes nothing on
@@ -111,22 +119,28 @@ func MissingRanges(o Options, known dataloss.Log) (missing []selfheal.OffsetSpan
 	}
 	last := len(segments) - 1
 	allMarked := known.MarkedGaps()
-	for i, s := range segments[:last] {
+	for i, s := range segments {
+		next := int64(math.MaxInt64)
+		if i < last {
+			next = found.logs[i+1]
+		}
 		var markers []int64
 		for _, marked := range allMarked {
-			if s.BaseOffset() <= marked.Segment && marked.Segment < found.logs[i+1] {
+			if s.BaseOffset() <= marked.Segment && marked.Segment < next {
 				markers = append(markers, marked.Segment)
 			}
 		}
 		if markers == nil {
 			continue
 		}
-		holes, err := r.markedHoles(s, found.logs[i+1], markers, &known)
+		holes, err := r.markedHoles(s, next, markers, &known)
 		if err != nil {
 			return nil, err
 		}
 		for _, h := range holes {
-			add(h.From, h.To)
+			if h.To < math.MaxInt64 { // the end of the log is checked below
+				add(h.From, h.To)
+			}
 		}
 	}
 	if checksEnd && known.End().Offset > found.logs[last] {
@@ -135,7 +149,7 @@ func MissingRanges(o Options, known dataloss.Log) (missing []selfheal.OffsetSpan
 		if err = cmp.Or(err, sizeErr); err != nil {
 			return nil, err
 		}
-		if pos == size { // otherwise the records may be in the corrupt bytes
+		if pos == size && !r.wasDiscarded(end) { // otherwise the records may be in the corrupt bytes
 			add(end, known.LostEnd(end, found.logs[last], size))
 		}
 	}

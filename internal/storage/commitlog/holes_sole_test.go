@@ -135,6 +135,8 @@ func TestOnlyReplicaRaisesNoFalseAlarm(t *testing.T) {
 				r.shorten(segmentPath(base, layout.Log), len(leaderBatch(t, last)))
 				size := must.Value(r.mem.Stat(segmentPath(base, layout.Log))).Size()
 				must.Succeed(t, vfs.WriteFileAtomic(r.mem, testDir+"/"+segment.CutName(base, size), leaderBatch(t, last)))
+				r.remove(layout.OffsetIndex, base) // a repair does not keep the old indexes
+				r.remove(layout.TimeIndex, base)
 			}
 		}
 		changes := map[string]func(r *replicaLog){
@@ -190,5 +192,58 @@ func TestPowerLossOfTheOnlyReplicaLeavesNoHole(t *testing.T) {
 		}
 		r.tick()
 		r.inject = nil
+	})
+}
+
+func (r *replicaLog) logSize(base int64) int64 {
+	return must.Value(r.mem.Stat(segmentPath(base, layout.Log))).Size()
+}
+
+func (r *replicaLog) expectMissing(want string) {
+	r.t.Helper()
+	for restarts := range 2 {
+		if found, unreadable := r.missingOffsets(), r.opened().unreadableOffsets(); found != want || unreadable != want {
+			r.t.Errorf("after %d restarts, a tool finds %q, and reads fail at %q; want %q", restarts, found, unreadable, want)
+		}
+		must.Succeed(r.t, r.close())
+	}
+}
+
+func TestCutFileDoesNotHideALaterShortening(t *testing.T) {
+	for base, want := range map[int64]string{4: "4-7", 12: "12-14"} {
+		stopped := stoppedSole(t, false, CleanupDelete)
+		for _, pos := range []int64{0, stopped.logSize(base)} { // a copy by "log cut", and a torn tail
+			r := stopped.clone(t)
+			must.Succeed(t, vfs.WriteFileAtomic(r.mem, testDir+"/"+segment.CutName(base, pos), leaderBatch(t, base)))
+			r.shorten(segmentPath(base, layout.Log), int(r.logSize(base)))
+			r.remove(layout.OffsetIndex, base)
+			r.remove(layout.TimeIndex, base)
+			r.expectMissing(want)
+		}
+	}
+}
+
+func TestRepairedEndIsNoLossWithoutItsCutFile(t *testing.T) {
+	eachSole(t, func(t *testing.T, r *replicaLog) {
+		r.shorten(segmentPath(12, layout.Log), len(leaderBatch(t, 14)))
+		must.Succeed(t, vfs.WriteFileAtomic(r.mem, testDir+"/"+layout.HoleMarkerName(14), []byte(layout.DiscardedHole)))
+		r.expectMissing("")
+	})
+}
+
+func TestOnlyReplicaDoesNotHideAShortenedSegment(t *testing.T) {
+	eachSole(t, func(t *testing.T, stopped *replicaLog) {
+		name := segmentPath(4, layout.Log)
+		for want, kept := range map[string]int{"4-7": 0, "5-7": len(leaderBatch(t, 4))} {
+			r := stopped.clone(t)
+			r.shorten(name, int(r.logSize(4))-kept)
+			r.expectMissing(want)
+			intact := must.Value(vfs.ReadFile(stopped.mem, name))
+			if r.cfg.CleanupPolicy.Compact() { // the gaps of compaction in the file that is put back are no holes
+				intact = slices.Concat(leaderBatch(t, 4), leaderBatch(t, 6), leaderBatch(t, 7))
+			}
+			must.Succeed(t, vfs.WriteFileAtomic(r.mem, name, intact))
+			r.expectMissing("")
+		}
 	})
 }

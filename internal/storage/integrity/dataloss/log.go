@@ -104,6 +104,7 @@ func (l *Log) DurableEnd() int64 { return min(l.RecoveryPoint, l.HighWatermark) 
 type Gap struct {
 	Segment int64 // base offset of the segment
 	From    int64 // where the records before the gap end
+	Indexed int64 // an offset in the gap that an index proves to have existed, or 0
 }
 
 // Gaps returns the losses between segments that the manifest or the seals prove, in order. Missing offsets alone prove
@@ -136,7 +137,7 @@ func (l *Log) Gaps(seals map[int64]segment.Seal, sizeOf, endOf func(i int) (int6
 			}
 		}
 		if ends[i] < l.Segments[i+1] && (present || ends[i] <= base) { // otherwise the size predates a truncation
-			gaps = append(gaps, Gap{base, ends[i]})
+			gaps = append(gaps, Gap{Segment: base, From: ends[i]})
 		}
 	}
 	return gaps, nil
@@ -174,7 +175,7 @@ func (l *Log) manifestOutdated() bool {
 func (l *Log) MarkedGaps() (gaps []Gap) {
 	for _, name := range l.Others {
 		if offset, ok := layout.ParseHoleMarker(name); ok {
-			gap := Gap{offset, offset}
+			gap := Gap{Segment: offset, From: offset}
 			if i, present := slices.BinarySearch(l.Segments, offset); !present && i > 0 {
 				gap.From = l.Segments[i-1] // another broker may have merged the segment into this one
 			}

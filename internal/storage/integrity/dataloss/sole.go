@@ -48,7 +48,7 @@ func (l *Log) RemovedSegments(metadata map[int64]segment.Metadata, stat func(bas
 			return nil, err
 		}
 		if hadRecords && !sameTime && info.Size() == previous.SizeBytes && info.ModTime().UnixNano() == previous.ModifiedNs {
-			gaps = append(gaps, Gap{previous.NextBase, previous.NextBase})
+			gaps = append(gaps, Gap{Segment: previous.NextBase, From: previous.NextBase})
 		}
 	}
 	return gaps, nil
@@ -60,21 +60,21 @@ func (l *Log) WasDeleting(base int64) bool {
 	return !l.Clean && slices.Contains(l.Others, layout.FileName(base, layout.Log+segment.DeletedSuffix))
 }
 
-// LastCut returns the highest position at which a cut-* file shows that bytes were removed from a segment.
-func (l *Log) LastCut(base int64) (pos int64, found bool) {
-	for _, name := range l.Others {
-		if cutBase, cutPos, ok := layout.ParseCutName(name); ok && cutBase == base {
-			pos = max(pos, cutPos)
-			found = true
-		}
-	}
-	return pos, found
+// WasCut reports whether a cut-* file shows that bytes were removed from a segment.
+func (l *Log) WasCut(base int64) bool {
+	return slices.ContainsFunc(l.Others, func(name string) bool {
+		cutBase, _, ok := layout.ParseCutName(name)
+		return ok && cutBase == base
+	})
 }
 
-// TailWasCut reports whether a repair has removed the end of a segment that now has this size.
+// TailWasCut reports whether a cut-* file shows that a repair has shortened a segment to exactly this size. A file for
+// position 0 shows nothing, because "tidemark log cut" keeps its copy of a whole segment under that name.
 func (l *Log) TailWasCut(base, size int64) bool {
-	pos, found := l.LastCut(base)
-	return found && pos >= size
+	return size > 0 && slices.ContainsFunc(l.Others, func(name string) bool {
+		cutBase, pos, ok := layout.ParseCutName(name)
+		return ok && cutBase == base && pos == size
+	})
 }
 
 // LostEnd returns the offset that the log of a partition's only replica has certainly reached, but at least end, where
