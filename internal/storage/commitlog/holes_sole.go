@@ -101,6 +101,12 @@ func MissingRanges(o Options, known dataloss.Log) (missing []selfheal.OffsetSpan
 	if len(found.logs) == 0 {
 		if start, lost := known.StartWithoutSegments(); lost && checksEnd {
 			add(start, known.LostEnd(start, start, 0))
+		} else if known.Tiered && checksEnd { // the earlier segments may be in remote storage
+			base, err := r.lastKnownBase(found)
+			if err != nil {
+				return nil, err
+			}
+			add(base, known.LostEnd(base, base, 0))
 		}
 		return missing, nil
 	}
@@ -154,6 +160,20 @@ func MissingRanges(o Options, known dataloss.Log) (missing []selfheal.OffsetSpan
 		}
 	}
 	return mergeSpans(missing), nil
+}
+
+// lastKnownBase returns the base offset of the last segment of a log whose .log files are all gone, or math.MaxInt64 if
+// no file shows it.
+func (r *Reader) lastKnownBase(found *dirListing) (int64, error) {
+	_, metadata, err := verification.ReadAll(r.o.FS, r.Dir())
+	bases := found.orphans()
+	for _, m := range metadata {
+		bases = append(bases, m.NextBase)
+	}
+	if len(bases) == 0 {
+		return math.MaxInt64, err
+	}
+	return slices.Max(bases), err
 }
 
 func mergeSpans(spans []selfheal.OffsetSpan) (merged []selfheal.OffsetSpan) {

@@ -44,7 +44,11 @@ func (l *loader) establishEnd(segments []*segment.Segment) (e logEnd, err error)
 			return e, err
 		}
 		e.needsRoll = last.Corrupt() && !l.o.Gapless
-		if lostEnd := l.files.LostEnd(e.offset, last.BaseOffset(), e.pos); l.o.FindHoles && lostEnd > e.offset {
+		lostEnd := l.files.LostEnd(e.offset, last.BaseOffset(), e.pos)
+		if l.Tiered() && len(l.files.Segments) == 0 { // see recreateOnlySegment
+			lostEnd = l.knownEnd
+		}
+		if l.o.FindHoles && lostEnd > e.offset {
 			l.lostTail.from = e.offset
 			l.lostTail.to = lostEnd
 			return logEnd{offset: lostEnd, needsRoll: true}, l.markHole(e.offset)

@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"fmt"
+	"slices"
 
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
@@ -70,15 +71,32 @@ func (l *Log) RecordsEnd() int64 {
 	return v.end
 }
 
-// SkipTo advances the log end offset without appending records. It never lowers the log end offset.
+// SkipTo advances the log end offset past lost records. It never lowers the log end offset. In a partition's only
+// replica, the skipped offsets become a hole.
 func (l *Log) SkipTo(next int64) error {
-	l.mu.Lock()
-	defer l.unlock()
-	if err := l.writable(); err != nil || next <= l.EndOffset() {
+	l.lockAll()
+	defer l.unlockAll()
+	end := l.EndOffset()
+	if err := l.writable(); err != nil || next <= end {
 		return err
+	}
+	last := l.view.Load().active()
+	leavesHole := l.o.FindHoles && !l.o.canRefetch()
+	if leavesHole {
+		if err := l.markHole(end); err != nil {
+			return l.failUnlessFull("mark the lost records of "+l.name, err)
+		}
 	}
 	if err := l.roll(next); err != nil {
 		return l.failUnlessFull("roll "+l.name, err)
+	}
+	if leavesHole {
+		gaps, err := last.Gaps(next)
+		if err != nil {
+			return l.fail("mark the lost records of "+l.name, err)
+		}
+		last.SetHoles(slices.Concat(last.Holes(), gaps[len(gaps)-1:]))
+		l.o.Logger.Error(missingWithoutReplica, "first_offset", end, "next_offset", next)
 	}
 	l.publish(func(v *logView) { v.end = next })
 	return nil

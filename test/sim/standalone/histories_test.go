@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"tidemark/cmd/tooltest"
 	"tidemark/internal/broker"
 	"tidemark/internal/config"
 	"tidemark/internal/storage/format/checkpoint"
@@ -300,11 +301,48 @@ func TestLostTailComesBackFromTheBucket(t *testing.T) {
 		}
 		f.Start()
 		expectNextOffset(t, f, 162) // the offsets that were never uploaded stay unused
+		acceptLoss(t, f, "156-161")
 		expectRecords(t, f, 157)
 		f.Restart()
 		uploadAll(t, f)
 		expectRecords(t, f, 157)
 	})
+}
+
+// The first start cannot reach the bucket, so only the second can tell which records were uploaded.
+func TestTieredLogWithoutSegmentsReportsWhatWasNotUploaded(t *testing.T) {
+	withRemoteRecords(t, func(t *testing.T, f *tierednode.Fixture) {
+		bases := f.LocalBases()
+		f.Node.Stop(t)
+		dir := filepath.Join(f.Node.Dir(), tierednode.Topic+"-0")
+		for _, e := range must.Value(f.Node.FS.ReadDir(dir)) {
+			if base, _, numbered := layout.ParseFile(e.Name()); numbered && slices.Contains(bases, base) {
+				must.Succeed(t, f.Node.FS.Remove(filepath.Join(dir, e.Name())))
+			}
+		}
+		f.Server.Set(s3test.Fault{Fail: true})
+		f.Start()
+		f.Node.Stop(t)
+		f.Server.Heal()
+		f.Start()
+		expectNextOffset(t, f, 126)
+		f.Restart()
+		uploadedEnd := bases[len(bases)-1]
+		acceptLoss(t, f, fmt.Sprintf("%d-125", uploadedEnd))
+		expectRecords(t, f, int(uploadedEnd)+1)
+	})
+}
+
+// acceptLoss fails unless the broker knows of exactly these lost offsets.
+func acceptLoss(t *testing.T, f *tierednode.Fixture, offsets string) {
+	t.Helper()
+	var stdout, stderr strings.Builder
+	env := &tooltest.Env{Stdout: &stdout, Stderr: &stderr, Now: time.Now,
+		ClientOptions: []kgo.Opt{kgo.Dialer(f.Node.Network.DialContext)}}
+	if tooltest.Run(t.Context(), env, "cluster", "accept-loss", "--bootstrap-server", f.Addr, "--topic", tierednode.Topic,
+		"--partition", "0", "--offsets", offsets, "--apply") != 0 {
+		t.Fatal(&stdout, &stderr)
+	}
 }
 
 func TestRehearsedRestoreNeedsNoSetting(t *testing.T) {
