@@ -14,7 +14,11 @@ import (
 
 	"tidemark"
 	"tidemark/internal/broker"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/test/harness/brokertest"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/offlinetest"
+	"tidemark/vfs"
 )
 
 // An empty log would use the offsets again. A partition that was empty has lost nothing.
@@ -36,6 +40,12 @@ func TestMissingPartitionStaysOfflineUntilItsLossIsAccepted(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	warnings := brokertest.WarningsOf(broker.Options{Properties: map[string]string{"log.dirs": dir,
+		"listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}},
+		func(o broker.Options) { must.Value(broker.Check(t.Context(), o)) })
+	if text := strings.Join(warnings, ""); !strings.Contains(text, `recreate the partition empty" partitions=full-0 dir=`) {
+		t.Errorf("a check logged %q", text)
+	}
 	for i, accept := range []bool{false, false, true, false} {
 		b, log := brokertest.StartLogged(t, broker.Options{Properties: map[string]string{"log.dirs": dir},
 			AcceptLostLogs: accept})
@@ -47,6 +57,31 @@ func TestMissingPartitionStaysOfflineUntilItsLossIsAccepted(t *testing.T) {
 		}
 		if _, err := os.Stat(filepath.Join(dir, "full-0")); (err == nil) != (i >= 2) {
 			t.Errorf("start %d: the partition directory gives %v", i, err)
+		}
+		brokertest.Stop(t, b)
+	}
+}
+
+func TestRepairedLogEndNeedsNoCutFile(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "data")
+	b := brokertest.Start(t, dir, nil)
+	c := brokertest.Client(t, b)
+	must.Value(kadm.NewClient(c).CreateTopic(t.Context(), 1, 1, nil, "a"))
+	brokertest.ProduceValues(t, c, "a", 0, 7)
+	brokertest.Stop(t, b)
+	partition := filepath.Join(dir, "a-0")
+	name := filepath.Join(partition, layout.FileName(0, layout.Log))
+	data := must.Value(os.ReadFile(name))
+	copy(data[len(data)-4:], "bad")
+	must.Succeed(t, os.WriteFile(name, data, 0o600))
+	_, _, _, err := offlinetest.Repair(t, vfs.OS(), partition, true)
+	must.Succeed(t, err)
+	must.Succeed(t, os.Remove(must.Value(filepath.Glob(filepath.Join(partition, "cut-*")))[0]))
+	for range 2 {
+		b, log := brokertest.StartLogged(t, broker.Options{Properties: map[string]string{"log.dirs": dir}})
+		if strings.Contains(log, "consumers stop there") {
+			t.Error(log)
 		}
 		brokertest.Stop(t, b)
 	}

@@ -124,6 +124,9 @@ func (r *singleRole) dryRun(ctx context.Context, checkErr error) error {
 	if checkErr != nil {
 		return checkErr
 	}
+	if err := r.dirs.WarnOfMissing(r.own.expected); err != nil {
+		return err
+	}
 	err := dryRunService(ctx, r.baseNode, r.dirs, r.own.expected)
 	if localChecksPassed(err) {
 		r.checkListeners(ctx, r.own.expected, false)

@@ -12,6 +12,12 @@ func (ds *Dirs) KeepMissingOffline(image func() *metadata.Image) {
 	ds.logs.KeepMissingOffline(func() []logdir.NewPartition { return ds.absentPartitions(image()) })
 }
 
+// WarnOfMissing logs the partitions that [Dirs.KeepMissingOffline] would find by their checkpoint entries. It is for a
+// dry run, which loads no logs.
+func (ds *Dirs) WarnOfMissing(image *metadata.Image) error {
+	return ds.logs.WarnOfMissing(ds.absentPartitions(image))
+}
+
 // absentPartitions returns the partitions that have no usable log.
 func (ds *Dirs) absentPartitions(image *metadata.Image) (absent []logdir.NewPartition) {
 	for topic := range image.Topics() {

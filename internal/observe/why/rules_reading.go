@@ -78,7 +78,12 @@ func missingSegments(cs *clusterState, p *partition) *Finding {
 	if p.replicated {
 		return f.recommend(cs.repairAdvice(p, p.Missing[0].First)...)
 	}
-	return f.recommend(say("If you have a copy of the files, stop the broker and put them back into "+p.dir+"."),
+	restore := say("If you have a copy of the files, stop the broker and put them back into " + p.dir + ".")
+	if p.state != nil && allLogsLost(p.state) { // accept-loss needs a leader
+		return f.recommend(restore, say("With or without them, start it once with --accept-lost-logs, which gives the "+
+			"partition a leader again. Then run tidemark why again."))
+	}
+	return f.recommend(restore,
 		suggest("Otherwise give up those offsets while Tidemark is running. This shows what would be lost, and changes "+
 			"nothing:", cs.toolCommand("cluster accept-loss").Flag("--topic", p.Topic).Flag("--partition", p.Partition)))
 }

@@ -60,6 +60,37 @@ func (m *Manager) noteMissing(dirs []*directory) {
 	}
 }
 
+// WarnOfMissing logs those of the partitions that have no directory, although a checkpoint shows that they had records.
+// It may be called before Load.
+func (m *Manager) WarnOfMissing(partitions []NewPartition) error {
+	found, err := m.PartitionDirs()
+	if err != nil {
+		return err
+	}
+	onDisk := map[kafka.TopicPartition]bool{}
+	for _, f := range found {
+		onDisk[f.Partition] = true
+	}
+	message := "partition would be offline: its directory " + missingAdvice
+	if m.opts.AcceptLost {
+		message = "partition would be recreated empty because its log is lost"
+	}
+	for _, d := range m.allDirs() {
+		checkpoints, _ := dataloss.ReadDir(d.fs, d.path, func(string, error) {}) // an unreadable file proves nothing
+		var missing []string
+		for _, n := range partitions {
+			if reached := checkpoints.Reached(n.Partition); !onDisk[n.Partition] && reached.Certain && reached.Offset > 0 {
+				missing = append(missing, n.Partition.String())
+			}
+		}
+		if missing != nil && !m.failed(d) {
+			slices.Sort(missing)
+			m.opts.Logger.Warn(message, "partitions", human.ListFirst(missing, human.MaxListed), "dir", d.path)
+		}
+	}
+	return nil
+}
+
 // missingAdvice ends each message about a missing partition directory.
 const missingAdvice = "is missing; stop the broker and put it back, or start once with --accept-lost-logs to " +
 	"recreate the partition empty"
