@@ -73,8 +73,9 @@ func missingSegments(cs *clusterState, p *partition) *Finding {
 	if len(p.Missing) == 0 {
 		return nil
 	}
-	f := newFinding(Error, "Consumers of %s stop at offset %d because segment files were removed or shortened. The "+
-		"offsets %s are missing.", p, p.Missing[0].First, selfheal.FormatSpans(p.Missing))
+	f := newFinding(Error, "Consumers of %s stop at offset %d because segment files were removed or shortened, or a "+
+		"repair has removed corrupt batches. The offsets %s are missing.", p, p.Missing[0].First,
+		selfheal.FormatSpans(p.Missing))
 	if p.replicated {
 		return f.recommend(cs.repairAdvice(p, p.Missing[0].First)...)
 	}
