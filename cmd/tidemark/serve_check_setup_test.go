@@ -98,6 +98,6 @@ func TestCheckWarnsThatAMovedNodeStopsDeleting(t *testing.T) {
 	must.Succeed(t, vfs.WriteFileAtomic(vfs.OS(), identity, must.Value(os.ReadFile(identity))))
 	expect(config.RecoveryNone, true)
 	expect(config.RecoveryLocal, false)
-	mustWrite(t, clean, nil)
-	expect(config.RecoveryNone, false)
+	mustWrite(t, clean, nil) // the original of a stopped node may start again
+	expect(config.RecoveryNone, true)
 }

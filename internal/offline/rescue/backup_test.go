@@ -143,7 +143,10 @@ func TestBackupOfASingleNodeIsReplicatedInACluster(t *testing.T) {
 	d.serve(t, startTidemark, func(c *client) { c.create("orders", 1) })
 	b := d.backUp(t, withClusterConfig(minISRKey, "1"))
 	b.Brokers, b.Controllers = map[int32]string{1: "", 2: "", 3: ""}, []int32{1, 2, 3}
-	image := d.restored(t, b).image(t)
+	d.restored(t, b)
+	stored, err := metalog.ReadOffline(d.fs, b.To)
+	check(t, err)
+	image := stored.Image
 	minISR, _ := image.Config(metadata.ClusterConfigs).Get(minISRKey)
 	same(t, "min.insync.replicas", "2", minISR)
 	same(t, "replicas", 3, len(image.Topic("orders").Partition(0).Replicas))
