@@ -26,6 +26,12 @@ type node struct {
 type cluster []*node
 
 func newCluster(t *testing.T, fileSystem blockdev.FileSystem, size int, configs ...string) cluster {
+	const flushAsKafka = "log.flush.scheduler.interval.ms=9223372036854775807"
+	return newClusterWithDefaults(t, fileSystem, size, append([]string{flushAsKafka}, configs...)...)
+}
+
+// newClusterWithDefaults is like newCluster, but a single node without a flush config syncs each append.
+func newClusterWithDefaults(t *testing.T, fileSystem blockdev.FileSystem, size int, configs ...string) cluster {
 	configs = append([]string{
 		"tidemark.admin.listener=",
 		"group.initial.rebalance.delay.ms=0",

@@ -18,6 +18,7 @@ import (
 // flushSetting is a way to configure fsync, and what it promises.
 type flushSetting struct {
 	configs     []string      // of the broker
+	ownDefault  bool          // the broker has no flush config
 	brokerSyncs bool          // every log syncs each append
 	topicSyncs  bool          // the topics other than audit have flush.messages=1
 	maxDelay    time.Duration // if not 0, a write survives once it has been acknowledged for this long
@@ -28,7 +29,7 @@ var (
 	brokerFlush = flushSetting{configs: []string{"log.flush.interval.messages=1"}, brokerSyncs: true}
 	// The delay is far above the interval, so that a busy machine does not exceed it.
 	periodicFlush = flushSetting{
-		configs:  []string{"log.flush.interval.ms=200", "log.flush.scheduler.interval.ms=200"},
+		configs:  []string{"log.flush.interval.ms=200"},
 		maxDelay: 5 * time.Second,
 	}
 )
@@ -48,7 +49,7 @@ type scenario struct {
 var scenarios = []scenario{
 	{name: "no-flush", nodes: 1, cuts: 12, control: true},
 	{name: "topic-flush", nodes: 1, cuts: 12, flush: topicFlush},
-	{name: "broker-flush", nodes: 1, cuts: 12, flush: brokerFlush},
+	{name: "defaults", nodes: 1, cuts: 12, flush: flushSetting{ownDefault: true, brokerSyncs: true}},
 	{name: "periodic-flush", nodes: 1, cuts: 12, flush: periodicFlush},
 	{name: "bursts", nodes: 1, cuts: 12, bursts: true},
 	{name: "cluster-no-flush", nodes: 3, cuts: 2},
@@ -70,7 +71,11 @@ func TestPowerCuts(t *testing.T) {
 func (s scenario) run(t *testing.T, fileSystem blockdev.FileSystem) {
 	row := results.newRow(t)
 	seeds := rand.New(rand.NewPCG(trial.Seed(t), uint64(crc32.ChecksumIEEE([]byte(t.Name())))))
-	c := newCluster(t, fileSystem, s.nodes, s.flush.configs...)
+	create := newCluster
+	if s.flush.ownDefault {
+		create = newClusterWithDefaults
+	}
+	c := create(t, fileSystem, s.nodes, s.flush.configs...)
 	h := s.record(t, c, seeds)
 	for i := range cmp.Or(*cutsFlag, s.cuts*trial.Scale(t)) {
 		random := fork(seeds)
