@@ -34,7 +34,7 @@ type Options struct {
 	RSA         bool              // the nodes of a Secured cluster have RSA keys, as in the guides, and not P-256 keys
 	Racks       bool              // broker n is in "rack-n", and consumers may read there
 	Tiered      bool              // remote storage; see Store
-	Measured    bool              // Kafka's default settings and JVM options, and no proxies
+	Measured    bool              // each program's default settings and JVM options, and no proxies
 	Proxied     bool              // keeps the proxies of a Measured cluster, for delays and network partitions
 	Kafka       string            // the version of the Java nodes and tools; oracle.Version if empty
 	Release     string            // metadata.version; the newest if empty
