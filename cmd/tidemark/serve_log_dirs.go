@@ -59,9 +59,10 @@ func mayBeFormatted(dir string) bool {
 	return dir != "" && !errors.Is(err, fs.ErrNotExist)
 }
 
-// checkNewLogDirs is [cli.CheckNewLogDirs] for a node that may write.
+// checkNewLogDirs is [cli.CheckNewLogDirs] for a node that may write. A test may choose any name, and has no cluster
+// that a new one could hide.
 func checkNewLogDirs(o broker.Options) error {
-	if len(o.ReadOnly) > 0 {
+	if len(o.ReadOnly) > 0 || o.ForTests {
 		return nil
 	}
 	return cli.CheckNewLogDirs(o.Properties)

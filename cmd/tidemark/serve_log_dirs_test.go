@@ -52,9 +52,11 @@ func TestMistakeInLogDirsStartsNoEmptyCluster(t *testing.T) {
 	}
 
 	must.Succeed(t, os.Mkdir("data # 1", 0o755))
-	if out, errs, status := call(t, "", "serve", "--check", "--data", "data # 1", "--listen", "127.0.0.1:0", "--set",
-		"tidemark.admin.listener="); status != 0 {
-		t.Errorf("an existing directory: exit status %d, %s%s", status, out, errs)
+	for _, allowed := range [][]string{{"--data", "data # 1/new"}, {"--data", "$HOME", "--test-defaults"}} {
+		args := append(strings.Fields("serve --check --listen 127.0.0.1:0 --set tidemark.admin.listener="), allowed...)
+		if out, errs, status := call(t, "", args...); status != 0 {
+			t.Errorf("%q: exit status %d, %s%s", allowed, status, out, errs)
+		}
 	}
 }
 

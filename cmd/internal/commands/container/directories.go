@@ -17,11 +17,18 @@ const (
 // fillDirectories chooses the log directory. A new node keeps its metadata log there too, because a separate directory
 // may not be on a volume. metadata.log.dir is kept if it already holds data.
 func (s *startConfig) fillDirectories(in input) {
-	if s.properties["log.dir"] == "" {
-		s.setDefault("log.dirs", s.dataDirectory(in))
-	}
 	if dirs := config.LogDirs(s.properties); len(dirs) == 1 && path.Clean(dirs[0]) == defaultData && in.prefersParent() {
+		const reason = "an anonymous volume covers that directory, so the data goes to " + parentData + " on your volume"
+		s.ignore("log.dirs", reason)
+		s.ignore("log.dir", reason)
 		s.properties["log.dirs"] = parentData
+	}
+	if s.properties["log.dir"] == "" {
+		dir := s.dataDirectory(in)
+		if dir == defaultData && in.prefersParent() {
+			dir = parentData
+		}
+		s.setDefault("log.dirs", dir)
 	}
 	dir := s.properties["metadata.log.dir"]
 	if dir != "" && !slices.Contains(config.LogDirs(s.properties), dir) && !in.holdsData(dir) {
