@@ -19,12 +19,17 @@ func (r *Reader) findShortened(known *dataloss.Log, seals map[int64]segment.Seal
 		if next <= known.StartOffset || slices.ContainsFunc(found, func(g dataloss.Gap) bool { return g.Segment == base }) {
 			continue
 		}
+		recordedSize := max(seals[base].SizeBytes, known.Manifest.Sizes[base])
+		// A power loss can keep the indexes of a segment that was not synced, and lose its batches.
+		if !known.Clean && recordedSize == 0 && next > known.RecoveryPoint {
+			continue
+		}
 		name := r.path(layout.FileName(base, layout.Log))
 		info, err := r.o.FS.Stat(name)
 		if err != nil {
 			return nil, err
 		}
-		if info.Size() >= max(seals[base].SizeBytes, known.Manifest.Sizes[base], 1) {
+		if info.Size() >= max(recordedSize, 1) {
 			continue
 		}
 		indexed := r.lastIndexedOffset(base)

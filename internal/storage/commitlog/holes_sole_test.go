@@ -195,6 +195,22 @@ func TestPowerLossOfTheOnlyReplicaLeavesNoHole(t *testing.T) {
 	})
 }
 
+// The indexes of a rolled segment have reached the disk, but its batches have not.
+func TestUnsyncedSegmentOfTheOnlyReplicaIsNoHole(t *testing.T) {
+	eachSole(t, func(t *testing.T, stopped *replicaLog) {
+		r := stopped.clone(t)
+		r.clean, r.point = false, 4
+		for _, name := range []string{verification.File, layout.ManifestFile} {
+			_ = r.mem.Remove(testDir + "/" + name) // a single node has no manifest
+		}
+		r.shorten(segmentPath(4, layout.Log), int(r.logSize(4)))
+		missing := r.missingOffsets()
+		if holes := r.opened().log.Holes(); missing != "" || len(holes) > 0 {
+			t.Errorf("offsets %q count as missing, and the holes are %v", missing, holes)
+		}
+	})
+}
+
 func (r *replicaLog) logSize(base int64) int64 {
 	return must.Value(r.mem.Stat(segmentPath(base, layout.Log))).Size()
 }
