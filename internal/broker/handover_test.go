@@ -43,7 +43,8 @@ func TestMissingPartitionStaysOfflineUntilItsLossIsAccepted(t *testing.T) {
 	warnings := brokertest.WarningsOf(broker.Options{Properties: map[string]string{"log.dirs": dir,
 		"listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}},
 		func(o broker.Options) { must.Value(broker.Check(t.Context(), o)) })
-	if text := strings.Join(warnings, ""); !strings.Contains(text, `recreate the partition empty" partitions=full-0 dir=`) {
+	text := strings.Join(warnings, "")
+	if !strings.Contains(text, `recreate the partition empty" partitions=full-0 dir=`) {
 		t.Errorf("a check logged %q", text)
 	}
 	for i, accept := range []bool{false, false, true, false} {

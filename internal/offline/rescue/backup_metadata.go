@@ -98,8 +98,8 @@ func (r *backupRestore) addStoredRecords() error {
 	return nil
 }
 
-// leastReplication returns the lowest replication factor and min.insync.replicas of the restored cluster. The backup of a
-// single node gets those of a new cluster, whose nodes do not sync.
+// leastReplication returns the lowest replication factor and min.insync.replicas of the restored cluster. The backup of
+// a single node gets those of a new cluster, whose nodes do not sync.
 func (r *backupRestore) leastReplication() (factor, minISR int) {
 	if !r.point.OfSingleNode() {
 		return 1, 1
