@@ -19,9 +19,9 @@ import (
 	"tidemark/vfs"
 )
 
-// TestReadGenerated runs every reading operation on directories with generated corruption. None may fail. If the logs
-// are intact, the results must not change, whatever happened to the other files. Otherwise a lookup must still return a
-// matching record.
+// TestReadGenerated runs every reading operation on directories with generated corruption. None may fail, except
+// that a read of committed records refuses to guess a corrupt marker. If the logs are intact, the results must not
+// change, whatever happened to the other files. Otherwise a lookup must still return a matching record.
 func TestReadGenerated(t *testing.T) {
 	for name, tree := range map[string]golden.Tree{
 		"10-clean-intact": golden.Before, "06-transactions-all-decided": golden.Dir0, "11-legacy-v1": golden.Dir0,
@@ -59,13 +59,18 @@ func readEverything(t *testing.T, fsys vfs.FS, dir string, times []int64) everyt
 	check("list", err)
 	for _, committed := range []bool{false, true} {
 		var b bytes.Buffer
-		check("cat", inspect.Cat(fsys, at, cfg, inspect.CatOptions{Committed: committed}, func(r inspect.Record) error {
+		err := inspect.Cat(fsys, at, cfg, inspect.CatOptions{Committed: committed}, func(r inspect.Record) error {
 			fmt.Fprintf(&b, "%+v\n", r)
 			if times == nil && !committed && r.Timestamp >= 0 {
 				out.times = append(out.times, r.Timestamp, r.Timestamp+1)
 			}
 			return nil
-		}))
+		})
+		if committed && times != nil && strings.Contains(fmt.Sprint(err), "the outcome of the transaction") {
+			fmt.Fprintln(&b, err) // a difference, unless a log is corrupt
+		} else {
+			check("cat", err)
+		}
 		out.text += offlinetest.Hash(b.Bytes()) + "\n"
 	}
 	for i, ts := range out.times {

@@ -103,7 +103,13 @@ func TestTopicIsDeletedFromTheBucketAfterAMoveToAnotherDisk(t *testing.T) {
 	mustRun(t, "cp", "-Rp", f.Node.Dir(), moved)
 	f.Node.Settings["log.dirs"] = moved
 	f.Start()
-	f.Node.AwaitLog(t, "the log directories are copies")
+	f.Node.AwaitLog(t, "this broker will delete no remote segments")
+	f.Node.Stop(t)
+	f.Node.Kind = node.Binary{Flags: []string{"--set", "tidemark.remote.recovery=local"}} // the upgrade step
+	f.Start()
+	f.Node.Stop(t)
+	f.Node.Kind = node.Binary{}
+	f.Start()
 	f.DeleteTopic(t, tierednode.Topic)
 	f.AwaitEmptyStore()
 }

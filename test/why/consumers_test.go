@@ -61,13 +61,7 @@ var obstacles = []scenario{
 	{"missing-segment", "Consumers of orders-0 stop at offset 0", both, func(w *fixture) {
 		w.create(1)
 		w.writeAged(1000, 0, 0, 0)
-		w.whileStopped(func() {
-			name := w.file(0, layout.Log)
-			w.must(os.Truncate(name, 0))
-			if either(w, false, true) {
-				w.must(os.Remove(name))
-			}
-		})
+		w.whileStopped(func() { w.must(os.Truncate(w.file(0, either(w, layout.Log, layout.OffsetIndex)), 0)) })
 	}},
 	{"offline-partition", "Partition orders-0 is offline", both, func(w *fixture) {
 		w.create(2)
