@@ -66,7 +66,10 @@ func openDisks(b *baseNode, open func(ownership.Options) (*ownership.Dirs, error
 		Logger: b.loggers.Logger(loggers.LogDir), Files: b.files, Pages: b.pages, Metrics: &b.logMetrics,
 		Memory: b.decompression, BatchMemory: b.storedBatches, AcceptLost: b.opts.AcceptLostLogs, Tier: b.tiers.ForLogs(),
 		Offline: d.directoryFailed, Online: d.directoryOnline, Pause: d.pause, GroupCommit: true,
-		LastBrokerEpoch: func() int64 { return d.syncs.lastEpoch }, SyncsBegan: d.syncs.recordSoon}
+		LastBrokerEpoch: func() int64 { return d.syncs.lastEpoch }}
+	if replicated { // only an election needs the list before the next checkpoint
+		storage.SyncsBegan = d.syncs.recordSoon
+	}
 	var err error
 	d.Dirs, err = open(ownership.Options{Storage: storage, MetadataDir: c.MetadataLogDir, NodeID: c.NodeID,
 		ClusterID: b.opts.ClusterID, AcceptStrays: b.opts.AcceptStrays, Log: b.log})
