@@ -172,7 +172,7 @@ func TestIAMRoleOption(t *testing.T) {
 	expectCommand(t, withRole(""), 0, "orders")
 	expectCommand(t, withRole(`awsRoleSessionName=me awsStsRegion="eu-west-1" awsRoleExternalId=external`), 0, "orders")
 	expectCommand(t, withRole("awsRoleExternalId=wrong"), 1, "AssumeRole: AccessDenied", "!hush")
-	expectCommand(t, withRole("awsProfileName=ann"), 0, "orders", "awsRoleArn has no effect")
+	expectCommand(t, withRole("awsProfileName=ann"), 1, "name two identities")
 	t.Setenv("AWS_PROFILE", "")
 	expectCommand(t, withRole(""), 1, "no credentials")
 	expectCommand(t, withRole(`awsRoleAccessKeyId=source awsRoleSecretAccessKey="hush-source"`), 0, "orders")

@@ -15,6 +15,7 @@ import (
 	"tidemark/internal/storage/tier/bucket"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/internal/storage/tier/objects"
+	"tidemark/internal/storage/tier/s3"
 )
 
 // ErrCannotList means that a node would start, but lacks a permission that its tiered topics need.
@@ -36,7 +37,7 @@ func (s *Storage) DryRunTasks(metadataDir string) {
 }
 
 // CheckBucket sends the request with which a broker begins to compare a tiered topic with the bucket. It returns
-// [ErrCannotList] if that is denied, and logs a warning for an outage.
+// [ErrCannotList] if that is denied or the credentials are misconfigured, and logs a warning for an outage.
 func (s *Storage) CheckBucket(ctx context.Context, image *metadata.Image) error {
 	if s == nil {
 		return nil
@@ -49,7 +50,7 @@ func (s *Storage) CheckBucket(ctx context.Context, image *metadata.Image) error 
 	defer cancel()
 	dir := objects.PartitionDir(tier.PartitionID{Topic: names[0], TopicID: image.Topic(names[0]).ID})
 	switch _, err := s.Store.Bucket().List(ctx, bucket.Query{Prefix: s.Store.Prefix() + catalog.Dir + dir}); {
-	case errors.Is(err, bucket.ErrDenied), errors.Is(err, fs.ErrPermission):
+	case errors.Is(err, bucket.ErrDenied), errors.Is(err, fs.ErrPermission), s3.IsSetupError(err):
 		return fmt.Errorf("%w (%w). Until it is, %s. Grant the permission or, %s", ErrCannotList, err, withoutListing,
 			withoutCheck)
 	case err != nil:

@@ -42,7 +42,7 @@ func Selected(settings map[string]string) bool {
 }
 
 // New returns the mechanism for settings that are [Selected]. It gets the first credentials right away, so that a
-// command without any fails before it connects. advise receives warnings and the output of awsDebugCreds.
+// command without any fails before it connects. advise receives the output of awsDebugCreds.
 func New(env login.Environment, settings map[string]string, advise func(format string, args ...any),
 ) (sasl.Mechanism, error) {
 	m := &mechanism{name: strings.TrimSpace(settings["sasl.mechanism"])}
@@ -59,7 +59,7 @@ func New(env login.Environment, settings map[string]string, advise func(format s
 		return nil, errors.New("the JAAS options awsMaxRetries and awsMaxBackOffTimeMs must be numbers, 0 or more")
 	}
 	m.retries, m.maxBackoff = int(retries), time.Duration(backoff)*time.Millisecond
-	m.identity = identityOf(options, advise)
+	m.identity = identityOf(options)
 	_, origin, err := m.credentials(context.Background())
 	if err != nil {
 		return nil, fmt.Errorf("IAM authentication: %w", err)
@@ -70,15 +70,10 @@ func New(env login.Environment, settings map[string]string, advise func(format s
 	return m, nil
 }
 
-// identityOf prefers a profile to a role, as Amazon's library does.
-func identityOf(options map[string]string, advise func(format string, args ...any)) *s3.Identity {
-	profile, role := options["awsProfileName"], options["awsRoleArn"]
-	if profile != "" && role != "" {
-		advise("warning: awsRoleArn has no effect with awsProfileName; to assume the role, select the profile with " +
-			"AWS_PROFILE instead")
-	}
-	if profile != "" || role == "" {
-		return s3.NewIdentity(profile)
+func identityOf(options map[string]string) *s3.Identity {
+	role := options["awsRoleArn"]
+	if role == "" {
+		return s3.NewIdentity(options["awsProfileName"])
 	}
 	return s3.NewRoleIdentity(s3.Role{ARN: role, SessionName: cmp.Or(options["awsRoleSessionName"], "aws-msk-iam-auth"),
 		ExternalID: options["awsRoleExternalId"], Region: options["awsStsRegion"],
@@ -117,6 +112,10 @@ var supportedOptions = []string{"awsProfileName", "awsAddDefaultProviders", "aws
 func checkOptions(options, systemProperties map[string]string) error {
 	if (options["awsRoleAccessKeyId"] == "") != (options["awsRoleSecretAccessKey"] == "") {
 		return errors.New("the JAAS options awsRoleAccessKeyId and awsRoleSecretAccessKey must be set together")
+	}
+	if options["awsProfileName"] != "" && options["awsRoleArn"] != "" { // Amazon's library would ignore the role
+		return errors.New("the JAAS options awsProfileName and awsRoleArn name two identities: remove one, and to " +
+			"assume the role with the profile's keys, select the profile with AWS_PROFILE")
 	}
 	for _, name := range slices.Sorted(maps.Keys(options)) {
 		if strings.HasPrefix(name, "awsRole") && slices.Contains(supportedOptions, name) && options["awsRoleArn"] == "" {

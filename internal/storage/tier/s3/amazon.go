@@ -28,7 +28,7 @@ var generalHost = sync.OnceValue(func() *regexp.Regexp {
 // hostFor corrects the host that minio-go has chosen for a request. minio-go replaces Amazon's hosts from a table of
 // its own, which loses the endpoint type and maps newer regions to us-east-1.
 func (s *store) hostFor(chosen *url.URL, region string) string {
-	if !s3utils.IsAmazonEndpoint(*s.endpoint) || s3utils.IsS3ExpressBucket(s.settings.Bucket) {
+	if !s3utils.IsAmazonEndpoint(*s.endpoint) {
 		return chosen.Host
 	}
 	host := s.endpoint.Host

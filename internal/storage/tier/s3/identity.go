@@ -29,6 +29,9 @@ func NewIdentity(name string) *Identity {
 		return &Identity{profile: name,
 			ring: keyring{sources: []source{p.source()}, advice: "check the profile in ~/.aws/credentials and ~/.aws/config"}}
 	}
+	if err := checkVariables(); err != nil {
+		return &Identity{ring: keyring{local: func() (keys, error) { return keys{}, err }}}
+	}
 	return &Identity{ring: keyring{sources: sourcesOf(p, tier.AnySource),
 		advice: "set AWS_PROFILE, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"}}
 }

@@ -76,8 +76,6 @@ func provesSuccess(r *http.Request, response *http.Response, body []byte) bool {
 		return strings.HasPrefix(root, "CompleteMultipartUpload")
 	case query.Has("uploads"):
 		return strings.HasPrefix(root, "ListMultipartUploads")
-	case query.Has("session"): // minio-go sends it for S3 Express
-		return strings.HasPrefix(root, "CreateSession")
 	default:
 		return strings.HasPrefix(root, "ListBucket")
 	}
