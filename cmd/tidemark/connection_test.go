@@ -140,15 +140,8 @@ func TestDefaultConfigFile(t *testing.T) {
 		})
 	}
 
-	mustWrite(t, file, []byte(librdkafkaLogin+"bootstrap.servers="+other.Addr()))
-	for _, command := range []string{"log cat", "kafka-topics --list", "kafka-cluster cluster-id"} {
-		expectCommand(t, command+" --bootstrap-server "+address, 0)
-		expectCommand(t, command+" --command-config /dev/null --bootstrap-server "+other.Addr(), 0)
-	}
-	mustWrite(t, file, []byte(librdkafkaLogin+"sasl.username=bob"))
+	mustWrite(t, file, []byte(librdkafkaLogin+"sasl.username=bob\nbootstrap.servers="+address))
 	expectCommand(t, "log cat --bootstrap-server "+address, 2, "the client settings came from "+file)
-	mustWrite(t, file, []byte(librdkafkaLogin))
-	expectCommand(t, "log cat --bootstrap-server "+address, 0, "hello")
 
 	pipe, w, err := os.Pipe()
 	must.Succeed(t, err)
@@ -165,6 +158,45 @@ func TestDefaultConfigFile(t *testing.T) {
 	expectCommand(t, "__complete log cat --topic o", 0, "!orders", "!no such file")
 	expectCommand(t, "log cat --topic orders "+dir, 0, "hello", "!.missing")
 	expectCommand(t, "why --about lookups "+dir, 0, "!.missing")
+}
+
+func TestDefaultFileIsUsedOnlyForItsAddresses(t *testing.T) {
+	other := tidemarktest.Start(t, tidemarktest.Options{}) // it rejects a client that tries to log in
+	must.Succeed(t, other.CreateTopic(t.Context(), "orders", 1, nil))
+	listed := tidemarktest.Start(t, tidemarktest.Options{}).Addr()
+	file := certs.File(t, nil)
+	t.Setenv(cli.ConfigVariable, file)
+	notUsed := "does not list " + other.Addr() + "; to use it anyway, pass --command-config " + file
+	for _, addresses := range []string{"bootstrap.servers=" + listed, ""} {
+		mustWrite(t, file, []byte(librdkafkaLogin+addresses))
+		for _, line := range []string{"log cat %s", "why %s", "cluster rebalance %s", "kafka-topics --list %s",
+			"kafka-cluster cluster-id %s", "kafka-features %s describe", "kafka-console-producer --topic orders %s",
+			"kafka-cluster cluster-id -b " + other.Addr(),
+			"kafka-topics --list %s," + listed,
+			"kafka-producer-perf-test --topic orders --num-records 1 --record-size 1 --throughput -1 " +
+				"--command-property bootstrap.servers=" + other.Addr()} {
+			expectCommand(t, strings.ReplaceAll(line, "%s", "--bootstrap-server "+other.Addr()), 0, notUsed)
+		}
+	}
+	mustWrite(t, file, []byte("client.id=ann"))
+	expectCommand(t, "kafka-topics --list --bootstrap-server "+other.Addr(), 0, "orders", "!is not used")
+}
+
+func TestIncompleteTLSSettingsAreRefused(t *testing.T) {
+	flags := " --bootstrap-server " + tidemarktest.Start(t, tidemarktest.Options{}).Addr() + " --command-config "
+	produce := "kafka-console-producer --topic orders" + flags
+	for setting, want := range map[string]string{
+		"ssl.ca.location=missing": "ssl.ca.location: open", "ssl.crl.location=revoked.pem": "revoked certificate",
+		"ssl.truststore.password=topsecret": "Set ssl.truststore.location",
+		"ssl.keystore.password=topsecret":   "Set ssl.keystore.location",
+		"ssl.keystore.key=topsecret":        "Set ssl.keystore.certificate.chain",
+	} {
+		file := certs.File(t, []byte("security.protocol=SSL\n"+setting))
+		expectCommand(t, produce+file, 1, want)
+		expectCommand(t, "log cat"+flags+file, 2, want)
+	}
+	expectCommand(t, produce+"/dev/null --command-property security.protocol=SSL --command-property ssl.ca.location=ca",
+		1, "move it to the file")
 }
 
 func TestCommandsWarnAboutUnusedCredentials(t *testing.T) {

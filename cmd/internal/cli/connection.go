@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strings"
 
 	"tidemark/cmd/internal/client/clientfile"
@@ -24,22 +25,10 @@ const ConfigFlagHelp = "`FILE` with Java or librdkafka client settings (default 
 var ErrNoAddress = errors.New("specify the cluster with --bootstrap-server, or with bootstrap.servers in the file of " +
 	"--command-config or " + ConfigVariable)
 
-// DefaultScope says for which addresses on the command line the file in [ConfigVariable] is used.
-type DefaultScope int
-
-// The scopes, from the widest to the narrowest.
-const (
-	AnyAddress DefaultScope = iota
-	// SameAddress requires that the file lists one of the addresses. It keeps a command that connects to two clusters
-	// from sending the credentials of one to the other.
-	SameAddress
-	NoDefault
-)
-
 // Connection holds the flags with which one of Tidemark's own commands selects a cluster. Both may be empty.
 type Connection struct {
 	Bootstrap, File string
-	Scope           DefaultScope
+	NoDefault       bool   // never read the file in [ConfigVariable]
 	FileFlag        string // for messages, if it is not --command-config
 }
 
@@ -67,6 +56,7 @@ func (c Connection) LoadForHTTPS(env *Env) (Properties, error) {
 	if file == nil {
 		return Properties{}, err
 	}
+	file.Settings["bootstrap.servers"] = file.Brokers
 	return file.Settings, nil
 }
 
@@ -74,7 +64,7 @@ func (c Connection) LoadForHTTPS(env *Env) (Properties, error) {
 func (c Connection) read(env *Env, readFile func(string) (*clientfile.File, error)) (*clientfile.File, error) {
 	flag := cmp.Or(c.FileFlag, "--command-config")
 	name, origin := c.File, flag
-	if name == "" && c.Scope != NoDefault {
+	if name == "" && !c.NoDefault {
 		name, origin = os.Getenv(ConfigVariable), ConfigVariable
 		if strings.Contains(name, "\n") || strings.Contains(name, "password=") {
 			return nil, errors.New(ConfigVariable + " must hold the name of a file, not its content")
@@ -87,9 +77,9 @@ func (c Connection) read(env *Env, readFile func(string) (*clientfile.File, erro
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", origin, err)
 	}
-	if c.File == "" && !c.inScope(file) {
-		env.Advise("%s is not used for an address that is not in its bootstrap.servers; to use it anyway, pass %s %s",
-			ConfigVariable, flag, name)
+	if unlisted := c.unlistedAddress(file); c.File == "" && unlisted != "" {
+		env.Advise("%s is not used, because its bootstrap.servers does not list %s; to use it anyway, pass %s %s",
+			ConfigVariable, unlisted, flag, name)
 		return nil, nil
 	}
 	if c.File == "" && env.OnDefaultConfig != nil {
@@ -105,27 +95,42 @@ func printWarnings(env *Env, name string, file *clientfile.File) {
 	}
 }
 
-func (c Connection) inScope(file *clientfile.File) bool {
-	if c.Bootstrap == "" || c.Scope == AnyAddress {
-		return true
+// unlistedAddress returns an address on the command line for which the default file must not be used, or "". A client
+// may log in at any of its bootstrap addresses, so the file has to list them all. A file without addresses suits every
+// cluster, unless it would send them credentials.
+func (c Connection) unlistedAddress(file *clientfile.File) string {
+	listed := splitAddresses(file.Brokers + "," + file.Controllers)
+	if len(listed) == 0 && !file.UsesSASL() {
+		return ""
 	}
-	for given := range strings.SplitSeq(c.Bootstrap, ",") {
-		host, port, ok := HostPort(strings.TrimSpace(given))
-		for listed := range strings.SplitSeq(file.Brokers, ",") {
-			listedHost, listedPort, _ := HostPort(listed)
-			if ok && sameHost(host, listedHost) && port == listedPort {
-				return true
-			}
+	for _, given := range splitAddresses(c.Bootstrap) {
+		host, port, ok := HostPort(given)
+		matches := func(address string) bool {
+			listedHost, listedPort, _ := HostPort(address)
+			return sameHost(host, listedHost) && port == listedPort
+		}
+		if !ok || !slices.ContainsFunc(listed, matches) {
+			return given
 		}
 	}
-	return false
+	return ""
 }
 
-func sameHost(a, b string) bool {
-	isLocal := func(host string) bool {
-		return host == "localhost" || host == "127.0.0.1" || net.IPv6loopback.Equal(net.ParseIP(host))
-	}
-	return strings.EqualFold(a, b) || isLocal(a) && isLocal(b)
+func splitAddresses(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
+
+// ListsHost reports whether bootstrap.servers has the host, with any port.
+func (p Properties) ListsHost(host string) bool {
+	return slices.ContainsFunc(splitAddresses(p["bootstrap.servers"]), func(address string) bool {
+		listed, _, _ := HostPort(address)
+		return sameHost(host, listed)
+	})
+}
+
+func sameHost(a, b string) bool { return strings.EqualFold(a, b) || IsLocalhost(a) && IsLocalhost(b) }
+
+// IsLocalhost reports whether host is localhost or one of its two addresses.
+func IsLocalhost(host string) bool {
+	return host == "localhost" || host == "127.0.0.1" || net.IPv6loopback.Equal(net.ParseIP(host))
 }
 
 // Announce shows which cluster a command is about to change, and where its address came from.

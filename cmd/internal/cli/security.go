@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
 
+	"tidemark/cmd/internal/client/clientfile"
 	"tidemark/cmd/internal/client/mskiam"
 	"tidemark/internal/java/jaas"
 	"tidemark/internal/java/textfile"
@@ -38,6 +39,9 @@ func readSecurity(env *Env, settings Properties) (s Security, err error) {
 	switch s.Protocol {
 	case "PLAINTEXT", "SASL_PLAINTEXT":
 	case "SSL", "SASL_SSL":
+		if err := clientfile.RejectUntranslated(settings); err != nil {
+			return s, Fail(ClassConfigException, "%s", err)
+		}
 		s.TLS, err = LoadTLS(settings)
 	default:
 		err = Fail(ClassConfigException, "Invalid value %s for configuration security.protocol: String must be one of "+

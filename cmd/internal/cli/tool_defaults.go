@@ -39,7 +39,9 @@ func ToolDefaults(env *Env, given map[string][]string) map[string]string {
 	}
 	defaults, brokers := map[string]string{}, ""
 	if i := slices.IndexFunc(fileOptions, has); i < 0 {
-		if env.toolFile, brokers = readDefaultFile(env); env.toolFile != nil {
+		addresses := slices.Concat(given["bootstrap-server"], given["bootstrap-controller"],
+			[]string{overrides["bootstrap.servers"], overrides["bootstrap.controllers"]})
+		if env.toolFile, brokers = readDefaultFile(env, addresses, overrides); env.toolFile != nil {
 			defaults["command-config"] = defaultFile
 		}
 	} else if names := given[fileOptions[i]]; len(names) > 0 {
@@ -102,8 +104,9 @@ func (p *Parser) addDefaults(env *Env) {
 
 // readDefaultFile omits the settings that only a producer or only a consumer has. With the file's group.id or
 // transactional.id, a tool would disrupt the application that the file was written for.
-func readDefaultFile(env *Env) (_ *toolFile, brokers string) {
-	file, err := Connection{}.read(env, clientfile.Read)
+func readDefaultFile(env *Env, addresses []string, overrides Properties) (_ *toolFile, brokers string) {
+	read := func(name string) (*clientfile.File, error) { return clientfile.ReadWithOverrides(name, overrides) }
+	file, err := Connection{Bootstrap: strings.Join(addresses, ",")}.read(env, read)
 	if err != nil {
 		env.Advise("%v", err) // the tool may first complain about a missing address
 		err = Fail(ClassConfigException, "The file in %s cannot be used", ConfigVariable)

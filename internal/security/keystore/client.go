@@ -26,6 +26,9 @@ func NewClient(settings Settings, read ReadFile, clock func() time.Time) (*Clien
 	if class := settings.text(factoryKey); class != "" && class != DefaultEngineFactory {
 		return nil, fmt.Errorf("%s=%s is not supported, because Java classes cannot run here", factoryKey, class)
 	}
+	if err := settings.checkStoresAreNamed(); err != nil {
+		return nil, err
+	}
 	m := newTLSMaterial(settings, read, clock)
 	// Java's clients accept a keystore without a key, and many client configs also list their truststore as the keystore.
 	if err := m.loadKeyStore(); err != nil && (!errors.Is(err, errNoKey) || settings.isPEM(keyStoreType)) {
@@ -40,6 +43,23 @@ func NewClient(settings Settings, read ReadFile, clock func() time.Time) (*Clien
 	_, set := settings(hostCheck)
 	checksHost := !set || settings.has(hostCheck) // only an empty value turns the check off
 	return m.newClient(checksHost), nil
+}
+
+// checkStoresAreNamed rejects the remains of a store, as after a mistyped key. The client would otherwise trust the
+// system's CAs, or connect without its certificate.
+func (s Settings) checkStoresAreNamed() error {
+	hasKeyStore := s.has(keyStoreLocation) || s.has(chainText)
+	switch {
+	case !hasKeyStore && s.has(keyText):
+		return invalid("SSL private key is specified, but certificate chain is not specified. Set " + chainText + ".")
+	case !hasKeyStore && s.has(keyStorePassword):
+		return invalid("SSL key store is not specified, but key store password is specified. Set " + keyStoreLocation +
+			", or remove " + keyStorePassword + ".")
+	case !s.has(trustStoreLocation) && !s.has(trustText) && s.has(trustStorePassword):
+		return invalid("SSL trust store is not specified, but trust store password is specified. Set " +
+			trustStoreLocation + ", or remove " + trustStorePassword + ".")
+	}
+	return nil
 }
 
 func (m *tlsMaterial) newClient(checksHost bool) *Client {

@@ -32,12 +32,11 @@ func ReadForKafkaTool(name string, overrides map[string]string) (*File, error) {
 			f.Brokers = original.takeAddresses("bootstrap.servers", f.protocol())
 			return nil
 		}
-		for key, value := range overrides {
-			if matches(key, []string{"security.protocol", "sasl.*", "ssl.*"}) && !matches(key, librdkafkaKeys) {
-				f.Settings[key] = value
-			}
-		}
+		f.override(overrides)
 		if f.logsInWithJAASFile() {
+			if err := f.checkEndpointCA(); err != nil {
+				return err
+			}
 			f.ignore("the JAAS file in KAFKA_OPTS has a KafkaClient entry", loginKeys...)
 		}
 		err := f.translate()
@@ -46,6 +45,22 @@ func ReadForKafkaTool(name string, overrides map[string]string) (*File, error) {
 		}
 		return err
 	})
+}
+
+// ReadWithOverrides is like [Read], and first applies the security settings among overrides.
+func ReadWithOverrides(name string, overrides map[string]string) (*File, error) {
+	return read(name, func(f *File) error {
+		f.override(overrides)
+		return f.translate()
+	})
+}
+
+func (f *File) override(overrides map[string]string) {
+	for key, value := range overrides {
+		if matches(key, []string{"security.protocol", "sasl.*", "ssl.*"}) && !matches(key, librdkafkaKeys) {
+			f.Settings[key] = value
+		}
+	}
 }
 
 // logsInWithJAASFile reports whether Kafka's tool would get its credentials for the file's mechanism from KAFKA_OPTS.

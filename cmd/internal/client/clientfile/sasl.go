@@ -47,6 +47,9 @@ func (f *File) translateSASL() (err error) {
 	if mechanism != "" && !slices.Contains(mechanisms, mechanism) {
 		return errors.New("sasl.mechanism must be one of " + strings.Join(mechanisms, ", "))
 	}
+	if err := f.checkEndpointCA(); err != nil && f.has(jaasKey) {
+		return err
+	}
 	if f.overridden(loginKeys, jaasKey) {
 		return nil
 	}
@@ -72,6 +75,18 @@ func (f *File) translateSASL() (err error) {
 	f.ignore("the SASL mechanism uses other credentials",
 		slices.DeleteFunc(slices.Clone(loginKeys), func(key string) bool { return slices.Contains(used, key) })...)
 	return err
+}
+
+// checkEndpointCA is for a file whose login comes from a JAAS entry. Ignoring librdkafka's CA there would send the
+// client secret to any token endpoint that the system's CAs accept.
+func (f *File) checkEndpointCA() error {
+	namesCA := f.has("https.ca.pem") || f.has("https.ca.location") && f.text("https.ca.location") != "probe"
+	usesOAuth := strings.EqualFold(f.text(mechanismKey), "OAUTHBEARER")
+	if !namesCA || !usesOAuth || strings.Contains(f.text(jaasKey), "ssl.truststore.") {
+		return nil
+	}
+	return errors.New("https.ca.location and https.ca.pem do not apply to a JAAS entry: remove them, and name the " +
+		"token endpoint's CA in the entry's option ssl.truststore.location")
 }
 
 func (f *File) hasJavaLogin() bool {

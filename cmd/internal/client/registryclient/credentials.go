@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/base64"
 	"errors"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -107,6 +108,20 @@ func (c credentials) adviseUnused() {
 		}
 		c.env.Advise("warning: %s has no effect, because %s", key, reason)
 	}
+}
+
+// WithoutUnboundCredentials removes the password and the token from the settings of the default config file if that
+// names no registry. They would otherwise go to any URL on the command line.
+func WithoutUnboundCredentials(env *cli.Env, settings cli.Properties) cli.Properties {
+	c := credentials{settings: settings}
+	if settings[URLKey] != "" || c.get(userInfoKey)+c.get(tokenKey) == "" {
+		return settings
+	}
+	env.Advise("the registry's credentials in %s are not used, because that file has no %s; to use them anyway, pass "+
+		"the file as --command-config", cli.ConfigVariable, URLKey)
+	settings = maps.Clone(settings)
+	maps.DeleteFunc(settings, func(key, _ string) bool { return strings.Contains(key, ".auth.") })
+	return settings
 }
 
 // AdviseMissingURL warns about the registry settings in a file that names no registry.

@@ -117,8 +117,6 @@ func Command(env *cli.Env) *cobra.Command {
 	return cmd
 }
 
-// loadSettings uses the default config file only for a cluster whose address it lists, because it could belong to
-// either one.
 func (o options) loadSettings(env *cli.Env) (source, target cli.Properties, err error) {
 	if source, err = o.sourceConnection().Load(env); errors.Is(err, cli.ErrNoAddress) {
 		err = errors.New("specify the source with --from, or with bootstrap.servers in the file of --from-config")
@@ -130,15 +128,11 @@ func (o options) loadSettings(env *cli.Env) (source, target cli.Properties, err 
 }
 
 func (o options) sourceConnection() cli.Connection {
-	c := cli.Connection{Bootstrap: o.from, File: o.fromConfig, FileFlag: "--from-config", Scope: cli.SameAddress}
-	if o.from == "" {
-		c.Scope = cli.NoDefault
-	}
-	return c
+	return cli.Connection{Bootstrap: o.from, File: o.fromConfig, FileFlag: "--from-config", NoDefault: o.from == ""}
 }
 
 func (o options) targetConnection() cli.Connection {
-	return cli.Connection{Bootstrap: o.to, File: o.toConfig, Scope: cli.SameAddress}
+	return cli.Connection{Bootstrap: o.to, File: o.toConfig}
 }
 
 func connect(env *cli.Env, settings cli.Properties) (*cli.Admin, error) {

@@ -54,7 +54,7 @@ func (f *bucketFlags) addTo(c *cobra.Command) {
 // any cluster but its own.
 func (f *bucketFlags) loadSettings(env *cli.Env, args []string) (err error) {
 	if slices.ContainsFunc(args, func(arg string) bool { return !strings.Contains(arg, "://") }) {
-		f.cluster.Scope = cli.NoDefault
+		f.cluster.NoDefault = true
 	}
 	if f.cluster.Bootstrap != "" || f.cluster.File != "" && len(args) == 0 {
 		f.settings, err = f.cluster.Load(env)

@@ -45,6 +45,9 @@ func (o *options) loadSchemas(d decodeFlags, args []string, in input) (*schemas.
 		if err != nil {
 			return nil, err
 		}
+		if o.cluster.File == "" {
+			settings = registryclient.WithoutUnboundCredentials(o.Env, settings)
+		}
 		return o.schemasFromURL(d.schemas, settings)
 	}
 	if _, err := o.FS.Stat(d.schemas); err != nil && strings.Contains(d.schemas, ":") { // it may hold a password
@@ -81,7 +84,7 @@ func (o *options) registrySettings() (cli.Properties, error) {
 	if o.readsCluster() {
 		return o.cluster.Settings(o.Env)
 	}
-	return cli.Connection{File: o.cluster.File, Scope: cli.NoDefault}.LoadForHTTPS(o.Env)
+	return cli.Connection{File: o.cluster.File, NoDefault: true}.LoadForHTTPS(o.Env)
 }
 
 func (o *options) schemasFromURL(urls string, settings cli.Properties) (_ *schemas.Registry, err error) {

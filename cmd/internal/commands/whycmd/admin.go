@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"os"
 	"strings"
 	"time"
 	"unicode"
@@ -52,6 +53,23 @@ func (p adminPort) fetchReport(ctx context.Context, q why.Question) (*why.Report
 		return nil, fmt.Errorf("%s sent no report: check that it is the broker's tidemark.admin.listener", host)
 	}
 	return report, nil
+}
+
+// defaultTokenFile returns the file in [cli.TokenVariable], unless the port may belong to another cluster: it must be
+// on this machine, or on a host in the default config file, whose settings defaults returns.
+func (p adminPort) defaultTokenFile(env *cli.Env, defaults func() (cli.Properties, error)) (string, error) {
+	name := os.Getenv(cli.TokenVariable)
+	port, err := p.url()
+	if err != nil || name == "" || cli.IsLocalhost(port.Hostname()) {
+		return name, err
+	}
+	settings, err := defaults()
+	if err != nil || settings.ListsHost(port.Hostname()) {
+		return name, err
+	}
+	env.Advise("%s is not used, because %s is neither localhost nor in the bootstrap.servers of %s; to use it anyway, "+
+		"pass --token-file %s", cli.TokenVariable, port.Hostname(), cli.ConfigVariable, name)
+	return "", nil
 }
 
 // detectScheme finds out whether the port requires TLS, without sending the token.
@@ -112,14 +130,26 @@ func adminConnectionError(host string, err error) error {
 		"with --admin, connect as a client with --bootstrap-server, or read its files with tidemark why DIR", host, err)
 }
 
-func (p adminPort) request(ctx context.Context, q why.Question) (*http.Request, error) {
+func (p adminPort) url() (*url.URL, error) {
 	base := strings.TrimSuffix(p.address, "/")
 	if !strings.Contains(base, "://") {
 		base = "http://" + base
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, base+"/why?"+q.Query(), nil)
-	if err != nil || request.URL.Host == "" {
+	port, err := url.Parse(base)
+	if err != nil || port.Host == "" {
 		return nil, errors.New("--admin: specify HOST:PORT or a URL")
+	}
+	return port, nil
+}
+
+func (p adminPort) request(ctx context.Context, q why.Question) (*http.Request, error) {
+	port, err := p.url()
+	if err != nil {
+		return nil, err
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, port.String()+"/why?"+q.Query(), nil)
+	if err != nil {
+		return nil, err
 	}
 	if p.tokenFile == "" {
 		return request, nil

@@ -35,3 +35,16 @@ func TestWhyChoosesBetweenClientAndAdminPort(t *testing.T) {
 		}
 	}
 }
+
+func TestDefaultTokenIsOnlyForTheDefaultCluster(t *testing.T) {
+	t.Setenv(cli.TokenVariable, "admin.token")
+	defaults := func() (cli.Properties, error) { return cli.Properties{"bootstrap.servers": "kafka1:9092"}, nil }
+	for address, want := range map[string]string{"127.0.0.1:9464": "admin.token", "https://kafka1:9464": "admin.token",
+		"other:9464": "", "http://kafka1@other:9464": ""} {
+		var notes strings.Builder
+		got, err := adminPort{address: address}.defaultTokenFile(&cli.Env{Stderr: &notes}, defaults)
+		if got != want || err != nil || strings.Contains(notes.String(), "pass --token-file admin.token") != (want == "") {
+			t.Errorf("%s: got %q, %v and %q", address, got, err, &notes)
+		}
+	}
+}

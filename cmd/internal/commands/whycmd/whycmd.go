@@ -6,8 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -132,11 +132,16 @@ func (o *options) diagnose(c *cobra.Command, dirs []string, port adminPort, q wh
 	case o.config.File != "" || len(o.config.Set) > 0:
 		return nil, errors.New("--config and --set need a DIR: a running broker knows its settings")
 	}
-	port.settings = func() (cli.Properties, error) {
-		return cli.Connection{File: o.cluster.File}.LoadForHTTPS(o.Env)
+	defaults := sync.OnceValues(func() (cli.Properties, error) { return cli.Connection{}.LoadForHTTPS(o.Env) })
+	port.settings = defaults
+	if o.cluster.File != "" {
+		port.settings = func() (cli.Properties, error) { return cli.Connection{File: o.cluster.File}.LoadForHTTPS(o.Env) }
 	}
 	if !c.Flags().Changed("token-file") {
-		port.tokenFile = os.Getenv(cli.TokenVariable)
+		var err error
+		if port.tokenFile, err = port.defaultTokenFile(o.Env, defaults); err != nil {
+			return nil, err
+		}
 	}
 	return port.fetchReport(c.Context(), q)
 }
