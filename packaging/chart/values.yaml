@@ -28,6 +28,7 @@ tls:
 sasl:
   secret: "" # enables SASL authentication on all listeners: a Secret that maps user names to passwords
   nodeUser: node # the user in that Secret with which the nodes authenticate to each other
+  encryptedNetwork: false # allows SASL without tls.secret: a service mesh or a VPN encrypts every connection
 
 # Access from outside the cluster, through one Service for each pod.
 external:
@@ -44,7 +45,8 @@ tiers:
   endpoint: "" # for object storage other than Amazon S3
   secret: "" # a Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; without one, the pod needs an IAM role
 
-# A Secret whose key "token" protects /metrics and gives access to the web UI.
+# A Secret whose key "token" protects /metrics and gives access to the web UI. With an authorizer, the
+# ServiceMonitor needs it.
 adminTokenSecret: ""
 
 serviceMonitor:

@@ -45,6 +45,12 @@ join_certificate() {
 [[ $(<$data/nodes) == "$NODES" ]] ||
 	refuse "this volume is from a release with nodes=$(<$data/nodes): set that, or delete the claim and its data"
 
+for key in authorizer.class.name tidemark.admin.token.file; do
+	if [[ ${SCRAPED_WITHOUT_TOKEN-} && -f $etc/config/$key && $(<$etc/config/$key) ]]; then
+		refuse "with $key in configSecret, the ServiceMonitor needs the admin token: set adminTokenSecret"
+	fi
+done
+
 external=EXTERNAL_$id role_edits=
 if ((id >= NODES)); then # the pods after the voters are only brokers
 	[[ -f $etc/scripts/broker-$id ]] ||

@@ -2,6 +2,11 @@
   {{- if .Values.sasl.secret }}SASL_{{ end }}{{ if .Values.tls.secret }}SSL{{ else }}PLAINTEXT{{ end -}}
 {{- end -}}
 
+{{/* Not empty if the ServiceMonitor has no token to send. */}}
+{{- define "tidemark.scrapedWithoutToken" -}}
+  {{- if and .Values.serviceMonitor.enabled (not .Values.adminTokenSecret) }}true{{ end -}}
+{{- end -}}
+
 {{/* The settings that all nodes share, as a properties file. start.sh adds each node's own, and those from Secrets. */}}
 {{- define "tidemark.settings" -}}
   {{- $v := .Values -}}

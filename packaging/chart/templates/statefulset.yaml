@@ -101,6 +101,9 @@ spec:
             {{- if $v.sasl.secret }}
             - {name: NODE_USER, value: {{ quote $v.sasl.nodeUser }}}
             {{- end }}
+            {{- if and $v.configSecret (include "tidemark.scrapedWithoutToken" .) }}
+            - {name: SCRAPED_WITHOUT_TOKEN, value: "true"}
+            {{- end }}
             {{- range $id, $node := $v.external.nodes }}
             {{- if lt $id (int $v.nodes) }}
             - {name: EXTERNAL_{{ $id }}, value: "{{ $node.host }}:{{ $node.port }}"}

@@ -88,6 +88,7 @@ extraBrokers: %d
 tls: {secret: certificate, requireClientCertificate: true}
 sasl: {secret: users}
 serviceMonitor: {enabled: true}
+adminTokenSecret: admin
 config: {authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer, super.users: "User:alice"}
 external:
   type: LoadBalancer
@@ -105,6 +106,7 @@ func securedScaling(t *testing.T, cluster *kubernetes) {
 	k, authority := cluster.newKubelet(t, "tidemark"), certs.NewCA(t)
 	k.createUsers()
 	k.createSecret("certificate", k.certificate(authority))
+	k.createSecret("admin", map[string]string{"token": "topsecret-token"})
 	k.install(externalValues(3))
 	voters := maps.Clone(k.pods)
 	k.install(externalValues(4))
@@ -119,7 +121,7 @@ func securedScaling(t *testing.T, cluster *kubernetes) {
 	must.Succeed(t, client.ProduceSync(patient(t), records...).FirstErr())
 
 	checkMonitor(k.namespace)
-	metrics, err := added.get("admin", "/metrics", "")
+	metrics, err := added.get("admin", "/metrics", "topsecret-token")
 	must.Succeed(t, err)
 	mentions(t, metrics, "tidemark_partitions 2\n")
 }

@@ -95,7 +95,7 @@ func tlsAlone(t *testing.T, cluster *kubernetes) {
 func saslAlone(t *testing.T, cluster *kubernetes) {
 	k := cluster.newKubelet(t, "tidemark")
 	k.createUsers()
-	k.install("sasl: {secret: users}")
+	k.install("sasl: {secret: users, encryptedNetwork: true}")
 	k.expectRefusal("SASL_AUTHENTICATION_FAILED", login("alice", "wrong"))
 	k.pods["tidemark-0"].tool("echo SCRAM-SHA-512=password=topsecret | " +
 		"kafka-configs --alter --user bob --add-config-file /dev/stdin")

@@ -175,6 +175,25 @@ func TestChartScrapesOverTLS(t *testing.T) {
 		"serverName: tidemark-0.tidemark-nodes.kafka.svc.cluster.local")
 }
 
+const monitored = "nodes: 1\nserviceMonitor: {enabled: true}\n"
+
+func TestChartAcceptsTheRemediesOfItsRefusals(t *testing.T) {
+	t.Parallel()
+	for values, want := range map[string]string{
+		"sasl: {secret: a, encryptedNetwork: true}":                               "CLIENT:SASL_PLAINTEXT",
+		monitored + "adminTokenSecret: admin\nconfig: {authorizer.class.name: a}": `{name: "admin", key: token}`,
+		monitored + "configSecret: settings":                                      "SCRAPED_WITHOUT_TOKEN",
+		monitored + "config: {authorizer.class.name: ''}":                         "kind: ServiceMonitor",
+		"nodes: 1\nconfig: {authorizer.class.name: a}":                            "authorizer.class.name=a",
+	} {
+		r := helm(t, "template", *chart, repository, "--values="+certs.File(t, []byte(values)))
+		hasToken := strings.Contains(r.Stdout, "tidemark.admin.token.file=")
+		if !strings.Contains(r.Stdout, want) || hasToken != strings.Contains(values, "adminTokenSecret") {
+			t.Errorf("%s: want %q, got %s%s", values, want, r.Stdout, r.Stderr)
+		}
+	}
+}
+
 func TestChartRejectsInvalidValues(t *testing.T) {
 	t.Parallel()
 	mentions(t, helm(t, "template", *chart).Stderr, "set image.repository")
@@ -193,7 +212,11 @@ func TestChartRejectsInvalidValues(t *testing.T) {
 		{"extraBrokers: -1", "extraBrokers"}, {"extraBrokers: 1.5", "extraBrokers"},
 		{"{nodes: 1, extraBrokers: 1}", "needs nodes=3"},
 		{"{extraBrokers: 2, external: {type: NodePort, nodes: [{host: a, port: 1}]}}", "5 entries"},
-		{"config: {authorizer.class.name: a}", "super.users"},
+		{"config: {authorizer.class.name: a}", "super.users"}, {"sasl: {secret: a}", "sasl.encryptedNetwork=true"},
+		{monitored + "config: {authorizer.class.name: a}", "set adminTokenSecret"},
+		{monitored + "config: {tidemark.admin.token.file: /a}", "set adminTokenSecret"},
+		{monitored + "extraArgs: [--set, authorizer.class.name=a]", "set adminTokenSecret"},
+		{monitored + "extraArgs: [--set=authorizer.class.name=a]", "set adminTokenSecret"},
 		{"tls: {requireClientCertificate: true}", "needs tls.secret"}, {"tls: {adminPort: true}", "needs tls.secret"},
 		{"tiers: {bucket: a}", "set tiers.prefix"}, {"tiers: {secret: a}", "need tiers.bucket"},
 		{"tiers: {bucket: a, prefix: a, endpoint: 'https://user:password@a'}", "endpoint"},
