@@ -37,6 +37,10 @@ func ReadEnd(fsys FS, name string, p []byte) (end []byte, size int64, err error)
 	if r, ok := fsys.(endReader); ok {
 		return r.readEnd(name, p)
 	}
+	return openAndReadEnd(fsys, name, p)
+}
+
+func openAndReadEnd(fsys FS, name string, p []byte) (end []byte, size int64, err error) {
 	f, err := fsys.Open(name)
 	if err != nil {
 		return nil, 0, err
@@ -73,6 +77,10 @@ func ReadPart(fsys FS, name string, p []byte, pos int64) (n int, err error) {
 	if r, ok := fsys.(partReader); ok {
 		return r.readPart(name, p, pos)
 	}
+	return openAndReadPart(fsys, name, p, pos)
+}
+
+func openAndReadPart(fsys FS, name string, p []byte, pos int64) (n int, err error) {
 	f, err := fsys.Open(name)
 	if err != nil {
 		return 0, err

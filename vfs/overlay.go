@@ -140,14 +140,7 @@ func (o *overlay) readPart(name string, p []byte, pos int64) (n int, err error) 
 	if _, changed := o.lookup(name); !changed {
 		return ReadPart(o.base, name, p, pos)
 	}
-	f, err := o.Open(name)
-	if err != nil {
-		return 0, err
-	}
-	if n, err = f.ReadAt(p, pos); errors.Is(err, io.EOF) {
-		err = nil
-	}
-	return n, errors.Join(err, f.Close())
+	return openAndReadPart(o, name, p, pos)
 }
 
 // use increments the node's count of open handles.
@@ -216,12 +209,7 @@ func (o *overlay) readEnd(name string, p []byte) (end []byte, size int64, err er
 	if _, changed := o.lookup(name); !changed {
 		return ReadEnd(o.base, name, p)
 	}
-	f, err := o.Open(name)
-	if err != nil {
-		return nil, 0, err
-	}
-	end, size, err = readEnd(f, p)
-	return end, size, errors.Join(err, f.Close())
+	return openAndReadEnd(o, name, p)
 }
 
 // adopt creates the node for a file in base or for a new file.

@@ -1,6 +1,7 @@
 // Package base groups general-purpose utilities that do not depend on Kafka.
 //
 //   - await: a sleep and a signal that a context can cancel
+//   - cgroups: the control groups of the process
 //   - lists: set operations on slices
 //   - locks: mutexes that let a simulated clock run
 //   - memlimit: the memory limit of the process, which rejects work that does not fit

@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"tidemark/internal/java/javaduration"
 )
 
 // ShareDelivery holds the configs that control record delivery to a share group.
@@ -78,7 +80,7 @@ func (n *Node) MaxShareSessions() int { return int(n.int("group.share.max.share.
 // resetDuration returns the duration in a value such as by_duration:PT1H, or nil.
 func resetDuration(value string) *time.Duration {
 	if text, found := strings.CutPrefix(value, "by_duration:"); found {
-		if d, ok := parseDuration(text); ok {
+		if d, ok := javaduration.Parse(text); ok && d >= 0 {
 			return &d
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 )
 
 // check validates a parsed value; the error is an [*Error] with Kafka's text.
@@ -149,39 +148,4 @@ func offsetReset(name string, v value) error {
 // pattern compiles a regular expression on first use.
 func pattern(expression string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expression) })
-}
-
-// isoDuration matches the syntax of Java's Duration.parse, such as P1DT2H3M4.5S.
-var isoDuration = pattern(`(?i)^([-+]?)P(?:([-+]?[0-9]+)D)?` +
-	`(T(?:([-+]?[0-9]+)H)?(?:([-+]?[0-9]+)M)?(?:([-+]?[0-9]+)(?:[.,]([0-9]{0,9}))?S)?)?$`)
-
-// parseDuration parses an ISO-8601 duration as Java does. ok is false if the text is malformed or the duration is
-// negative. Durations are capped at about 200 years.
-func parseDuration(text string) (d time.Duration, ok bool) {
-	// The submatches are: 1 the sign, 2 days, 3 everything from T on, 4 hours, 5 minutes, 6 seconds, 7 their fraction.
-	m := isoDuration().FindStringSubmatch(text)
-	if m == nil || strings.EqualFold(m[3], "T") || m[2] == "" && m[3] == "" {
-		return 0, false
-	}
-	var seconds int64
-	for group, unitSeconds := range map[int]int64{2: 86400, 4: 3600, 5: 60, 6: 1} {
-		if m[group] == "" {
-			continue
-		}
-		n, err := strconv.ParseInt(m[group], 10, 64)
-		if err != nil {
-			return 0, false
-		}
-		seconds += n * unitSeconds
-	}
-	nanos, _ := strconv.Atoi((m[7] + "000000000")[:9])
-	if strings.HasPrefix(m[6], "-") {
-		nanos = -nanos
-	}
-	const twoCenturies = 200 * 365 * 86400 // reaches back before 1970 without overflowing a Duration
-	d = time.Duration(min(max(seconds, -twoCenturies), twoCenturies))*time.Second + time.Duration(nanos)
-	if m[1] == "-" {
-		d = -d
-	}
-	return d, d >= 0
 }

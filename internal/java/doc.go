@@ -5,6 +5,7 @@
 //   - properties: properties files
 //   - jaas: login configurations
 //   - javaregexp: patterns and replacements
+//   - javaduration: ISO-8601 durations
 //   - javafloat: floating-point numbers as text
 //   - javahash: hash codes, and the order of a HashMap
 //

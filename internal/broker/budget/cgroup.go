@@ -4,10 +4,10 @@ import (
 	"io"
 	"math"
 	"path"
-	"slices"
 	"strconv"
 	"strings"
 
+	"tidemark/internal/base/cgroups"
 	"tidemark/vfs"
 )
 
@@ -16,22 +16,13 @@ import (
 // cgroup mounted as the root. v2File selects one of the limits of cgroup v2.
 func cgroupMemoryLimit(fsys vfs.FS, v2File string) int64 {
 	lowest := int64(math.MaxInt64)
-	for line := range strings.SplitSeq(readKernelFile(fsys, "/proc/self/cgroup"), "\n") {
-		fields := strings.SplitN(line, ":", 3) // id, controllers, path
-		var mount, file string
-		switch {
-		case len(fields) < 3:
-			continue
-		case fields[1] == "": // v2
-			mount, file = "/sys/fs/cgroup", v2File
-		case slices.Contains(strings.Split(fields[1], ","), "memory"): // v1
-			mount, file = "/sys/fs/cgroup/memory", "memory.limit_in_bytes"
-		default:
-			continue
-		}
-		for dir := path.Join(mount, fields[2]); strings.HasPrefix(dir, mount); dir = path.Dir(dir) {
+	v1, v2 := cgroups.Find(readKernelFile(fsys, "/proc/self/cgroup"), "memory")
+	for _, c := range []struct{ mount, path, file string }{
+		{"/sys/fs/cgroup/memory", v1, "memory.limit_in_bytes"}, {"/sys/fs/cgroup", v2, v2File},
+	} {
+		for dir := path.Join(c.mount, c.path); c.path != "" && strings.HasPrefix(dir, c.mount); dir = path.Dir(dir) {
 			// Without a limit, v2 has "max" and v1 has a huge number.
-			limit, err := strconv.ParseInt(readKernelFile(fsys, path.Join(dir, file)), 10, 64)
+			limit, err := strconv.ParseInt(readKernelFile(fsys, path.Join(dir, c.file)), 10, 64)
 			if err == nil && limit > 0 {
 				lowest = min(lowest, limit)
 			}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"tidemark/internal/base/cgroups"
 )
 
 var (
@@ -44,16 +46,13 @@ type cgroup struct {
 func findCgroup(root fs.FS) *cgroup {
 	c := &cgroup{root: root}
 	memberships, _ := fs.ReadFile(root, "proc/self/cgroup")
-	for line := range strings.Lines(string(memberships)) {
-		fields := strings.SplitN(strings.TrimSpace(line), ":", 3) // the id, the controllers, the path
-		switch {
-		case len(fields) < 3:
-		case fields[0] == "0": // version 2, which is mounted one level down if version 1 is in use too
-			c.addVersion2(path.Join("sys/fs/cgroup", fields[2]))
-			c.addVersion2(path.Join("sys/fs/cgroup/unified", fields[2]))
-		case slices.Contains(strings.Split(fields[1], ","), "cpu"):
-			c.add(cpuThrottled, path.Join("sys/fs/cgroup/cpu", fields[2], "cpu.stat"), "throttled_time", 1e9)
-		}
+	v1, v2 := cgroups.Find(string(memberships), "cpu")
+	if v1 != "" {
+		c.add(cpuThrottled, path.Join("sys/fs/cgroup/cpu", v1, "cpu.stat"), "throttled_time", 1e9)
+	}
+	if v2 != "" { // it is mounted one level down if version 1 is in use too
+		c.addVersion2(path.Join("sys/fs/cgroup", v2))
+		c.addVersion2(path.Join("sys/fs/cgroup/unified", v2))
 	}
 	return c
 }

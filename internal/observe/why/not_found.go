@@ -24,7 +24,7 @@ func (g *gatherer) report() (*Report, error) {
 	unmatched := slices.DeleteFunc(g.unmatchedTopics(), func(pattern string) bool {
 		return slices.ContainsFunc(r.Findings, func(f Finding) bool {
 			return f.Cause == "no-controller" ||
-				slices.ContainsFunc(f.Affects.Topics, func(topic string) bool { return matchesTopic(pattern, topic) })
+				slices.ContainsFunc(f.Affects.Topics, func(topic string) bool { return kafka.MatchesTopic(topic, pattern) })
 		})
 	})
 	var err error
@@ -57,7 +57,7 @@ func (g *gatherer) unmatchedTopics() []string {
 		names = g.topicNames()
 	}
 	return slices.DeleteFunc(slices.Clone(g.q.Topics), func(pattern string) bool {
-		return slices.ContainsFunc(names, func(name string) bool { return matchesTopic(pattern, name) })
+		return slices.ContainsFunc(names, func(name string) bool { return kafka.MatchesTopic(name, pattern) })
 	})
 }
 

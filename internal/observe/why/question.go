@@ -4,11 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"tidemark/internal/kafka"
 )
 
 // DefaultMinDuration is longer than Kafka's default session timeout, and as long as its transaction timeout.
@@ -19,7 +20,7 @@ const DefaultMinDuration = time.Minute
 type Question struct {
 	Area   Area     `json:"Area"`
 	Group  string   `json:"Group"`
-	Topics []string `json:"Topics"` // patterns for path.Match
+	Topics []string `json:"Topics"` // patterns for kafka.MatchesTopic
 	// Notes includes the findings of severity Note. Setting Area or Group implies it.
 	Notes bool `json:"Notes"`
 	// MinDuration is how long a normally transient state must last to be reported; 0 means DefaultMinDuration.
@@ -39,10 +40,8 @@ func (q Question) Check() error {
 	if q.MinDuration < 0 {
 		return fmt.Errorf("the duration %v is negative: give one such as 30s or 5m", q.MinDuration)
 	}
-	for _, pattern := range q.Topics {
-		if _, err := path.Match(pattern, ""); err != nil {
-			return fmt.Errorf("topic %q: %w", pattern, err)
-		}
+	if err := kafka.CheckTopicPatterns(q.Topics...); err != nil {
+		return fmt.Errorf("topic %w", err)
 	}
 	return nil
 }
@@ -67,13 +66,7 @@ func ParseQuestion(v url.Values) (q Question, err error) {
 
 // Matches reports whether the question's patterns select a topic.
 func (q Question) Matches(topic string) bool {
-	return len(q.Topics) == 0 ||
-		slices.ContainsFunc(q.Topics, func(pattern string) bool { return matchesTopic(pattern, topic) })
-}
-
-func matchesTopic(pattern, topic string) bool {
-	ok, _ := path.Match(pattern, topic) // Check has validated the pattern
-	return ok
+	return len(q.Topics) == 0 || kafka.MatchesTopic(topic, q.Topics...)
 }
 
 // ConcernsControllers reports whether the findings of [DiagnoseQuorum] are relevant to the question.

@@ -2,8 +2,9 @@ package cmdflags
 
 import (
 	"fmt"
-	"path"
 	"strings"
+
+	"tidemark/internal/kafka"
 )
 
 // Topics holds the patterns of --topic. Without a pattern, it selects all topics.
@@ -18,19 +19,11 @@ func (t Topics) Trim() {
 
 // Match reports whether a topic is selected. It fails if a pattern is malformed.
 func (t Topics) Match(topic string) (bool, error) {
-	match := len(t) == 0
-	for _, pattern := range t {
-		ok, err := path.Match(pattern, topic)
-		if err != nil {
-			return false, fmt.Errorf("--topic %s: %w", pattern, err)
-		}
-		match = match || ok
+	if err := kafka.CheckTopicPatterns(t...); err != nil {
+		return false, fmt.Errorf("--topic %w", err)
 	}
-	return match, nil
+	return t.Selects(topic), nil
 }
 
-// Selects is like Match, but selects nothing if a pattern is malformed.
-func (t Topics) Selects(topic string) bool {
-	ok, _ := t.Match(topic)
-	return ok
-}
+// Selects is like Match, but a malformed pattern matches nothing.
+func (t Topics) Selects(topic string) bool { return len(t) == 0 || kafka.MatchesTopic(topic, t...) }

@@ -129,7 +129,7 @@ func (o *options) topicFilter(excluded []string) (func(topic string) bool, error
 	}
 	_, err := o.topics.Match("")
 	return func(topic string) bool {
-		return o.topics.Selects(topic) && !backuprun.MatchesAny(excluded, topic)
+		return o.topics.Selects(topic) && !kafka.MatchesTopic(topic, excluded...)
 	}, err
 }
 

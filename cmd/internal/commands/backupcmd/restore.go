@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -274,7 +273,7 @@ func selectRestored(topics, included, excluded []string) ([]string, error) {
 	for i, pattern := range slices.Concat(included, excluded) {
 		pattern, found := strings.TrimSpace(pattern), false
 		for _, topic := range topics {
-			if match, _ := path.Match(pattern, topic); match && (!kafka.IsInternalTopic(topic) || pattern == topic) {
+			if kafka.MatchesTopic(topic, pattern) && (!kafka.IsInternalTopic(topic) || pattern == topic) {
 				selected[topic] = i < len(included) // the exclusions come last, so they take precedence
 				found = true
 			}

@@ -3,7 +3,6 @@ package backuprun
 import (
 	"errors"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 
@@ -60,18 +59,10 @@ func (p *pass) open() error {
 	return p.admin.describeTopics(added)
 }
 
-// MatchesAny reports whether a topic matches one of the patterns of --topic or --exclude-topic.
-func MatchesAny(patterns []string, topic string) bool {
-	return slices.ContainsFunc(patterns, func(pattern string) bool {
-		matches, _ := path.Match(strings.TrimSpace(pattern), topic)
-		return matches
-	})
-}
-
 func (p *pass) unmatched(patterns []string) []string {
 	names := slices.Collect(maps.Keys(p.topics))
 	return slices.DeleteFunc(slices.Clone(patterns), func(pattern string) bool {
-		return slices.ContainsFunc(names, func(name string) bool { return MatchesAny([]string{pattern}, name) })
+		return slices.ContainsFunc(names, func(name string) bool { return kafka.MatchesTopic(name, pattern) })
 	})
 }
 

@@ -3,7 +3,6 @@ package logcmd
 import (
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
@@ -73,7 +72,7 @@ func (o *options) selectInCluster() (selected []kafka.TopicPartition, err error)
 	for _, tp := range o.live.Partitions() {
 		visible := !o.live.IsInternal(tp.Topic) && tp.Topic != tier.MetadataTopic // which Kafka does not mark
 		for _, pattern := range o.topics {
-			if ok, _ := path.Match(pattern, tp.Topic); ok {
+			if kafka.MatchesTopic(tp.Topic, pattern) {
 				matched[pattern] = true
 				visible = visible || strings.HasPrefix(pattern, "_")
 			}

@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"path"
 	"slices"
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/commands/dirargs"
 	"tidemark/cmd/internal/output/console"
+	"tidemark/internal/kafka"
 	"tidemark/internal/offline/target"
 	"tidemark/vfs"
 )
@@ -51,7 +51,7 @@ func (o *options) omitAbsent(args []string, found []target.Target, settings *tar
 		return // the subcommand will fail because nothing matches
 	}
 	for _, pattern := range o.topics {
-		matches := func(topic string) bool { ok, _ := path.Match(pattern, topic); return ok }
+		matches := func(topic string) bool { return kafka.MatchesTopic(topic, pattern) }
 		if !slices.ContainsFunc(found, func(t target.Target) bool { return matches(t.Topic) }) &&
 			!slices.ContainsFunc(absent, func(x target.Omission) bool { return matches(x.Topic) }) {
 			o.omit(target.OmitPartitions(target.NotFound, pattern, nil, "no partition matches this name in --topic"))

@@ -9,6 +9,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/config"
+	"tidemark/internal/java/javaduration"
 )
 
 // Consumer holds the settings of a consumer.
@@ -55,7 +56,7 @@ func (c *Consumer) resetOffset() (kgo.Offset, error) {
 		return kgo.NewOffset().AtCommitted(), nil
 	}
 	if text, ok := strings.CutPrefix(policy, "by_duration:"); ok {
-		if age, err := cli.ParseJavaDuration(text); err == nil && age >= 0 {
+		if age, ok := javaduration.Parse(text); ok && age >= 0 {
 			return kgo.NewOffset().AfterMilli(c.env.Now().Add(-age).UnixMilli()), nil
 		}
 	}

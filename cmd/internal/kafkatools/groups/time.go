@@ -8,6 +8,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/human"
+	"tidemark/internal/java/javaduration"
 )
 
 // timestamp returns the time given by --to-datetime or --by-duration, in milliseconds.
@@ -95,9 +96,9 @@ func formatUTC(ms int64) string { return human.FormatTime(ms, time.UTC) }
 
 // timeAgo reads the value of --by-duration.
 func (c *client) timeAgo(text string) (int64, error) {
-	d, err := cli.ParseJavaDuration(text)
-	if err != nil {
-		return 0, err
+	d, ok := javaduration.Parse(text)
+	if !ok {
+		return 0, cli.Fail("java.time.format.DateTimeParseException", "Text cannot be parsed to a Duration")
 	}
 	return c.env.Now().Add(-d).UnixMilli(), nil
 }
