@@ -22,8 +22,6 @@ import (
 	"tidemark/vfs"
 )
 
-// Each of these setups works with release 0.3.0.
-
 func wantText(t *testing.T, got, want string) {
 	t.Helper()
 	if !strings.Contains(got, want) {

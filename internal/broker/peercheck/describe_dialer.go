@@ -87,7 +87,7 @@ func verifyServer(d *peer.Dialer, chains []keystore.Chain, addresses ...string) 
 	return err
 }
 
-// askPeer returns nil if a peer runs Kafka or an older release, or connects to another listener.
+// askPeer returns nil if a peer runs Kafka, or connects to another listener.
 func (c *checker) askPeer(ctx context.Context, conn *peer.Conn, p *probe, about channel) *dialerResponse {
 	l, _ := c.ownListener(about)
 	if l == nil || p.id == c.self || p.clusterID == "" {

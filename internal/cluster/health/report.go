@@ -26,7 +26,7 @@ type Report struct {
 	FullDirs []kafka.UUID `json:"FullDirs"`
 	// ProbeDelay is 0 if a probe of every disk has just completed quickly, and otherwise the age of the oldest probe.
 	ProbeDelay time.Duration `json:"ProbeDelay"`
-	// CallBackFailed means that the node could not connect to the sender. In release 0.6.0, it includes timeouts.
+	// CallBackFailed means that the node could not connect to the sender.
 	CallBackFailed bool `json:"CallBackFailed"`
 	// CallBackTimedOut means that the node got a TCP connection, but no response in time. Either node may just be slow.
 	CallBackTimedOut bool `json:"CallBackTimedOut"`
@@ -88,7 +88,7 @@ type Peer struct {
 	Responded bool
 	// Slow means that it has accepted the TCP connection, but has not responded in time.
 	Slow bool
-	// Report is nil if the broker has not responded, or runs Kafka or an older release.
+	// Report is nil if the broker has not responded, or runs Kafka.
 	Report *Report
 	// Silent means that it is an in-sync follower of this broker, but has stopped fetching, like most of them.
 	Silent bool

@@ -9,7 +9,7 @@ type LaggingFollower struct {
 	End int64 `json:"End"`
 	// BehindMs is the time since the follower was last caught up, or 0 if it never caught up with this leader.
 	BehindMs int64 `json:"BehindMs"`
-	// StalledMs is the time for which this leader has not seen End change. An older release reports 0.
+	// StalledMs is the time for which this leader has not seen End change.
 	StalledMs int64 `json:"StalledMs,omitempty"`
 }
 

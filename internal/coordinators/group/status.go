@@ -23,7 +23,7 @@ type Status struct {
 	AssignmentDelayMs int64 `json:"AssignmentDelayMs,omitempty"`
 	// Shared lists the partitions for which the share coordinator stores this share group's position.
 	Shared []DescribedPartitions `json:"Shared,omitempty"`
-	// Pending lists the offsets in open transactions, oldest first. It is nil if unknown, as from an older release.
+	// Pending lists the offsets in open transactions, oldest first. It is nil if unknown.
 	Pending []PendingOffset `json:"Pending"`
 }
 

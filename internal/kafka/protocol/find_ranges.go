@@ -49,9 +49,9 @@ type FindRangesRequest struct {
 	// Keys is empty if any key matches. It cannot select records without a key.
 	Keys       [][]byte
 	Partitions []FindRangesPartition
-	// Scan asks the broker to look for the keys in segments without a key index too. Tidemark 0.4.0 ignores it.
+	// Scan asks the broker to look for the keys in segments without a key index too.
 	Scan bool
-	// SkipMarkers says that the client needs no control records. Tidemark 0.5.0 ignores it.
+	// SkipMarkers says that the client needs no control records.
 	SkipMarkers bool
 }
 
@@ -98,7 +98,6 @@ type FindRangesResult struct {
 	// IndexBytes and ScannedBytes are how much the broker read of indexes and of batches to find the ranges.
 	IndexBytes, ScannedBytes int64
 	// Remote says that some ranges may be in object storage, so the client should fetch them on several connections.
-	// Tidemark 0.6.0 does not set it, and overlaps the fetches of one connection instead.
 	Remote bool
 }
 

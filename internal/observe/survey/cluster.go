@@ -72,7 +72,7 @@ type Node struct {
 // State is what a node reports about itself.
 type State struct {
 	StartedMs int64 `json:"StartedMs"`
-	// ClockMs is the node's wall clock. It is 0 in the response of an older release.
+	// ClockMs is the node's wall clock.
 	ClockMs int64 `json:"ClockMs,omitempty"`
 	// NotReadyReason says why the node is not ready, as /ready does. During startup and shutdown, the node reports no
 	// disks, partitions or groups.
@@ -92,7 +92,7 @@ type State struct {
 	Quorum              *quorum.Status      `json:"Quorum"` // nil unless the node is a controller in a cluster
 	Disks               []Disk              `json:"Disks"`
 	Incidents           []incident.Incident `json:"Incidents"`
-	// ControllerIncidents are those of the controller listeners. An older release reports none.
+	// ControllerIncidents are those of the controller listeners.
 	ControllerIncidents []incident.Incident `json:"ControllerIncidents,omitempty"`
 	// GroupsMissing says why the node's coordinator has not listed all its groups, or is "".
 	GroupsMissing string `json:"GroupsMissing"`
@@ -100,13 +100,13 @@ type State struct {
 	Unusable []Partition `json:"Unusable"`
 	// Served means that a client has produced or fetched here since startup.
 	Served bool `json:"Served"`
-	// Tiers is nil without tiered storage, and in the response of an older release.
+	// Tiers is nil without tiered storage.
 	Tiers *TieringState `json:"Tiers,omitempty"`
 	Setup
 	ListenerState
 }
 
-// ListenerState shows whether a broker's advertised addresses work. It is zero in the response of an older release.
+// ListenerState shows whether a broker's advertised addresses work.
 type ListenerState struct {
 	ClientHosts incident.ClientHosts `json:"ClientHosts,omitzero"`
 	// CertificateMismatches holds the names in the certificate of each listener whose advertised host is not among them.
@@ -123,7 +123,7 @@ type Setup struct {
 	Sockets map[string]netip.AddrPort `json:"Sockets"`
 	// ControllerEndpoints holds the node's own controller listeners, even if they are not open.
 	ControllerEndpoints []metadata.Endpoint `json:"ControllerEndpoints,omitempty"`
-	// DeadLetters holds the broker's rules for DLQ topics. It is nil in the response of an older release.
+	// DeadLetters holds the broker's rules for DLQ topics.
 	DeadLetters *config.DeadLetterTopics `json:"DeadLetters"`
 }
 

@@ -15,8 +15,7 @@ const askState noderpc.Kind[stateRequest, stateResponse] = "state"
 
 type stateRequest struct {
 	Group string `json:"Group"` // the only group to list, or "" for all
-	// MaxBytes is the memory that the requesting node has for the groups. It is 0 if a node asks itself, and in the
-	// request of an older release.
+	// MaxBytes is the memory that the requesting node has for the groups. It is 0 if a node asks itself.
 	MaxBytes int64 `json:"MaxBytes,omitempty"`
 }
 

@@ -183,7 +183,7 @@ func (s *Surveyor) addLags(ctx context.Context, c *Cluster) {
 // adjustLag corrects a lag with what the replica that measured it does not know.
 func (c *Cluster) adjustLag(l Lag, at group.Committed) Lag {
 	if p := c.Partitions[kafka.TopicPartition{Topic: at.Topic, Partition: at.Partition}]; p != nil {
-		// An older release does not report Deleted, and a follower learns the log start offset late.
+		// A follower learns the log start offset late.
 		l.Deleted = max(l.Deleted, NewLag(at.Offset, p.Start, at.Offset+l.Records).Deleted)
 	}
 	l.Records = max(l.Records-int64(at.Done), 0)

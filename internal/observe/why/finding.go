@@ -40,7 +40,7 @@ type Finding struct {
 	Group     string `json:"group,omitempty"`
 	Topic     string `json:"topic,omitempty"`
 	Partition int32  `json:"partition"` // -1 if not specific to a partition
-	// Headline summarizes the cause in one line. It is empty in the report of an older release.
+	// Headline summarizes the cause in one line.
 	Headline string `json:"headline,omitempty"`
 	// Sentence states the cause, and Advice what to do. Both are plain text that includes names chosen by clients.
 	// Advice can have several lines; see [CommandIndent].
@@ -56,7 +56,6 @@ type Finding struct {
 	Step    string `json:"step,omitempty"`
 	Address string `json:"address,omitempty"`
 
-	// Affects is zero in the report of an older release.
 	Affects Scope `json:"affects,omitzero"`
 
 	outage    bool  // sorts before other findings
@@ -95,7 +94,7 @@ type Summary struct {
 	HiddenErrors int `json:"hiddenErrors,omitempty"`
 	// HiddenCauses holds those errors. They are kept apart from the findings, which determine the exit status.
 	HiddenCauses []Finding `json:"hiddenCauses,omitempty"`
-	// Brokers is zero for directories and read-only brokers, and in the report of an older release.
+	// Brokers is zero for directories and read-only brokers.
 	Brokers BrokerCount `json:"brokers,omitzero"`
 	// States describes the group and the topics that the question selects.
 	States []State `json:"states,omitempty"`

@@ -170,7 +170,7 @@ func (g *gatherer) listUnexamined(r *Report) {
 		case n.Err == nil && (n.Broker == nil || len(n.Disks) > 0 || n.NotReadyReason == ""):
 			if g.client == nil && n.Broker != nil && !n.ClientHosts.Complete && g.q.covers(Cluster) && !g.q.narrowed() {
 				r.Limits = append(r.Limits, printableLine("Not checked: whether clients reach broker %d, which has too many "+
-					"client hosts or runs an older release.", n.ID))
+					"client hosts.", n.ID))
 			}
 		case n.Err == nil:
 			r.Limits = append(r.Limits, printableLine("Not examined: broker %d, which is not ready.", n.ID))

@@ -55,8 +55,7 @@ type logsRequest struct {
 	// Asked lists the brokers that receive the request. Each describes the partitions that it leads.
 	Asked   []int32       `json:"Asked"`
 	Reading time.Duration `json:"Reading"` // time limit for reading; 0 means none
-	// WithInternal also asks for the internal topics on which the selection may depend. An older release does not set it,
-	// and would count them as selected.
+	// WithInternal is always set. Without it, release 0.7.0 omits the internal topics on which the selection may depend.
 	WithInternal bool `json:"WithInternal,omitempty"`
 }
 
@@ -146,10 +145,7 @@ func (n Node) describeLogs(ctx context.Context, q logsRequest) logsResponse {
 	for _, p := range q.Positions {
 		offsets[p.TopicPartition] = p.Offsets
 	}
-	candidates := slices.DeleteFunc(n.candidates(), func(c unreadPartition) bool {
-		return !q.WithInternal && !g.selectsTopic(c.Topic)
-	})
-	g.readPartitions(ctx, candidates, offsets, runningSampleBytes, func(int64) {})
+	g.readPartitions(ctx, n.candidates(), offsets, runningSampleBytes, func(int64) {})
 	response := logsResponse{Configs: map[string]commitlog.Config{}, LogDirs: g.logDirs, Gaps: g.summary.Gaps,
 		Bytes: g.bytes, BytesRead: g.summary.BytesRead, CleanerOff: n.CleanerOff}
 	for _, p := range g.partitions {

@@ -95,7 +95,7 @@ func advertisedController(cs *clusterState, n *node, e metadata.Endpoint) *Findi
 	return nil
 }
 
-// controllerEndpoints falls back to the metadata for a node that runs Kafka or an older release.
+// controllerEndpoints falls back to the metadata for a node that runs Kafka.
 func (cs *clusterState) controllerEndpoints(n *node) []metadata.Endpoint {
 	for c := range cs.image.Controllers() {
 		if c.ID == n.ID && len(n.ControllerEndpoints) == 0 {

@@ -130,13 +130,9 @@ func missingSummary(cs *clusterState, p *partition) *Finding {
 			shell.Tidemark("log summarize --apply").Paths(p.dir)))
 }
 
-// indexStats combines the measurement of the indexes with the sampled batches. An older node sends only the samples.
+// indexStats combines the measurement of the indexes with the sampled batches.
 func (p *partition) indexStats() indexstats.Stats {
-	stats := indexstats.New(p.config)
-	stats.LogBytes, stats.IndexBytes = p.SizeBytes, p.IndexCache.Bytes
-	if p.Indexes != nil {
-		stats = *p.Indexes
-	}
+	stats := p.Indexes
 	stats.SetResidency(p.IndexCache)
 	sparsest := worst(p, func(s inspect.SegmentSample) int64 { return s.IndexInterval })
 	stats.Batches = &indexstats.Batches{Unindexed: sparsest.IndexInterval, UnindexedIn: sparsest.BaseOffset,

@@ -10,7 +10,7 @@ import (
 )
 
 // These rules find problems between a broker and its object storage. They see only errors that the brokers have
-// encountered. Brokers without tiered storage, or of an older release, report none.
+// encountered. Brokers without tiered storage report none.
 
 // failedReadMs is how long a failed read is reported. A client that is still affected retries well within that time.
 const failedReadMs = 5 * minuteMs

@@ -12,7 +12,7 @@ import (
 )
 
 // Stats describes the indexes of one or more logs of a topic. Nodes exchange it as JSON, so its field names must not
-// change, and a field that an older node omits must lead to no advice.
+// change.
 type Stats struct {
 	LogBytes, IndexBytes int64
 	// ByOffset and ByTime are the bytes of log between two entries of the offset index and the time index. A fetch may

@@ -45,9 +45,9 @@ type Profile struct {
 
 	MissingIndexes     []string // file names
 	CutFiles, CutBytes int64
-	CutNames           []string                 `json:",omitempty"` // nil if an older node sent the profile
+	CutNames           []string                 `json:",omitempty"`
 	IndexCache         indexstats.KindResidency // page cache residency of a sample of the indexes
-	Indexes            *indexstats.Stats        // nil if an older node sent the profile
+	Indexes            indexstats.Stats
 }
 
 // RecentSpans are the time windows of Profile.RecentBytes.
@@ -84,7 +84,7 @@ func ReadProfile(ctx context.Context, fsys vfs.FS, t target.Target, o ProfileOpt
 	if err != nil {
 		return nil, err
 	}
-	p.Indexes = &indexes
+	p.Indexes = indexes
 	if o.Log != nil {
 		p.log = &o.Log.Reader
 	} else {

@@ -13,7 +13,7 @@ import (
 // onlyKeyIndex reports whether the segment was deleted by a broker that does not know key indexes, such as Kafka.
 func (c *remoteSegment) onlyKeyIndex() bool { return c.keyIndex != nil && !c.hasObjects() }
 
-const leftoverKeyIndex = "orphaned key index: its segment was deleted, probably by Kafka or an older release"
+const leftoverKeyIndex = "orphaned key index: its segment was deleted, probably by Kafka"
 
 // readKeyIndex verifies the checksums of the segment's key index. It returns only failures of object storage.
 func (d *deepCheck) readKeyIndex(ctx context.Context) error {

@@ -51,7 +51,7 @@ func TestFindRangesScansUnindexedSegments(t *testing.T) {
 		got.Ranges[1].SizeBytes/20_000 != 3 {
 		t.Errorf("got %+v", got)
 	}
-	w.expectRanges(rangesRequest("k", 0, "t"), "0-1 1-12 next 12") // as Tidemark 0.4.0 asks
+	w.expectRanges(rangesRequest("k", 0, "t"), "0-1 1-12 next 12") // without a scan
 	w.expectRanges(scanRequest("k", 10, "t"), "next 12")
 	for to, want := range map[int64]string{8: "next 8", 9: "next 9", 10: "8-10 next 10"} {
 		r := scanRequest("k", 7, "t")

@@ -27,7 +27,7 @@ const (
 // ClientHosts lists the hosts that have reached a broker as a leader or a coordinator in the last hour.
 type ClientHosts struct {
 	ByListener map[string][]netip.Addr `json:"ByListener"`
-	// Complete is false if there were too many hosts, and in the response of an older release.
+	// Complete is false if there were too many hosts.
 	Complete bool `json:"Complete"`
 }
 

@@ -59,7 +59,6 @@ type Subject struct {
 	Listener   string         `json:"Listener"`
 	Reason     Reason         `json:"Reason"`
 
-	// Older releases lack these fields.
 	API        kmsg.Key       `json:"API,omitempty"`
 	Limits     string         `json:"Limits,omitempty"`     // the configs behind Code, as KEY=VALUE
 	Local      netip.AddrPort `json:"Local,omitzero"`       // the address at which a lookup arrived

@@ -44,7 +44,7 @@ func TestAbortedRecordWhoseEntryCompactionDropped(t *testing.T) {
 			must.Succeed(t, w.log.Roll())
 			if c.sealed {
 				seal := must.Value(verification.Read(w.fs, testDir))[base]
-				seal.Aborts, seal.Indexes[2], seal.TxnsUnchecked = false, segment.FileSum{SizeBytes: -1}, true
+				seal.Aborts, seal.Indexes[2] = false, segment.FileSum{SizeBytes: -1}
 				must.Succeed(t, w.appendSeal(seal))
 			}
 			must.Succeed(t, errors.Join(w.close(), w.fs.Remove(w.log.path(layout.FileName(base, layout.TxnIndex))), w.open()))

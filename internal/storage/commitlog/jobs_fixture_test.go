@@ -38,9 +38,10 @@ func (w *testLog) scrub(budget int64) (read int64, done bool, err error) {
 	return w.scrubber.Step(w.log, budget, o)
 }
 
-// appendSeal writes a seal as an earlier release would have.
+// appendSeal writes a seal as data format 4 did, without the flag that its transaction index was checked.
 func (w *testLog) appendSeal(seal segment.Seal) error {
 	name, body := w.log.path(verification.File), seal.AppendTo(nil)
+	body[48] &^= 2
 	data := binary.BigEndian.AppendUint32(must.Value(vfs.ReadFile(w.fs, name)), uint32(len(body)))
 	data = binary.BigEndian.AppendUint32(data, crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli)))
 	return vfs.WriteFileAtomic(w.fs, name, append(data, body...))

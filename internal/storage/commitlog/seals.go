@@ -24,16 +24,7 @@ func (r *Reader) storedSeal(base int64) (segment.Seal, bool) {
 	if v := r.view.Load(); !r.offline && len(v.segments) > 0 && base == v.active().BaseOffset() {
 		return segment.Seal{}, false
 	}
-	seal, ok := r.seals.Seal(base)
-	seal.TxnsUnchecked = seal.TxnsUnchecked && r.mayBeCompactedBelowStart(base)
-	return seal, ok
-}
-
-// mayBeCompactedBelowStart reports whether the cleaner may have rewritten a segment that had deleted records. The first
-// segment always counts, because the cleanup policy may have changed or be unknown.
-func (r *Reader) mayBeCompactedBelowStart(base int64) bool {
-	segments := r.currentSegments()
-	return r.config().CleanupPolicy.Compact() || len(segments) > 0 && base == segments[0].BaseOffset()
+	return r.seals.Seal(base)
 }
 
 // sealActiveTxns saves the next run from searching the active segment for the marker of a long transaction.

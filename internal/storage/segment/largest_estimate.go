@@ -23,9 +23,9 @@ func (s *Segment) EstimateLargest() (int64, error) {
 	return s.LargestTimestamp()
 }
 
-// closingEntry returns the last entry of the time index, if it is plausible or the seal of an earlier release confirms
-// it. The index of an active segment is preallocated, so the entries that a crash has lost are zeros, which are out of
-// order. All errors are left to the regular check.
+// closingEntry returns the last entry of the time index, if the seal confirms it, or if there is no seal and it is
+// plausible. The index of an active segment is preallocated, so the entries that a crash has lost are zeros, which are
+// out of order. All errors are left to the regular check.
 func (s *Segment) closingEntry() (last index.TimeEntry, ok bool) {
 	// LoadMetadata has adopted any valid metadata. If there is other metadata, the log has changed since it was stored.
 	if _, outdated, _ := s.storedMetadata(); outdated || !s.Acquire() {

@@ -16,9 +16,6 @@ type Seal struct {
 	Indexes    [3]FileSum // fingerprints of the offset, time and transaction index
 	Corruption []Corruption
 
-	// TxnsUnchecked marks a seal of data format 4 or earlier. It does not prove that the transaction index has entries
-	// for the aborted records that compaction has left below the log start offset.
-	TxnsUnchecked bool
 	// VerifiedMs is the time of the check, or 0 if unknown. The store keeps it in a separate entry.
 	VerifiedMs int64
 }

@@ -18,6 +18,7 @@ const (
 // The flags of an encoded [Seal] (verification record).
 const (
 	sealAborts = 1 << iota
+	// Without sealTxnsChecked, a seal does not prove that the transaction index is complete, and is not used.
 	sealTxnsChecked
 )
 
@@ -43,12 +44,9 @@ func (s Seal) AppendTo(dst []byte) []byte {
 	dst = be.AppendUint64(dst, uint64(s.LastPos))
 	dst = be.AppendUint64(dst, uint64(s.Largest.Timestamp))
 	dst = be.AppendUint64(dst, uint64(s.Largest.Offset))
-	var flags byte
+	flags := byte(sealTxnsChecked)
 	if s.Aborts {
 		flags |= sealAborts
-	}
-	if !s.TxnsUnchecked {
-		flags |= sealTxnsChecked
 	}
 	dst = append(dst, flags)
 	for _, f := range s.Indexes {
@@ -69,7 +67,7 @@ func (s Seal) AppendTo(dst []byte) []byte {
 
 // DecodeSeal decodes a seal that fills all of b. The only error is ErrSeal.
 func DecodeSeal(b []byte) (Seal, error) {
-	if len(b) < sealFixedSize {
+	if len(b) < sealFixedSize || b[48]&sealTxnsChecked == 0 {
 		return Seal{}, ErrSeal
 	}
 	be := binary.BigEndian
@@ -77,7 +75,7 @@ func DecodeSeal(b []byte) (Seal, error) {
 	s := Seal{
 		BaseOffset: i64(0), SizeBytes: i64(8), First: be.Uint32(b[16:]), Last: be.Uint32(b[20:]), LastPos: i64(24),
 		Largest: index.TimeEntry{Timestamp: i64(32), Offset: i64(40)},
-		Aborts:  b[48]&sealAborts != 0, TxnsUnchecked: b[48]&sealTxnsChecked == 0,
+		Aborts:  b[48]&sealAborts != 0,
 	}
 	for i := range s.Indexes {
 		s.Indexes[i] = FileSum{SizeBytes: i64(49 + 12*i), Sum: be.Uint32(b[57+12*i:])}

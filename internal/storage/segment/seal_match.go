@@ -42,9 +42,7 @@ func (s *Segment) trySeal() error {
 		if max(seal.Indexes[offsetIndexSum].SizeBytes, seal.Indexes[timeIndexSum].SizeBytes) > fullySummedBytes {
 			f.level = endsChecked // the checksums skip the middle of the files
 		}
-		if !seal.TxnsUnchecked {
-			f.txnLevel = compared
-		}
+		f.txnLevel = compared
 	})
 	return nil
 }

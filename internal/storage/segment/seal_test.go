@@ -74,8 +74,7 @@ func TestSealCodec(t *testing.T) {
 		seal := Seal{
 			BaseOffset: i64.Draw(t, "base"), SizeBytes: i64.Draw(t, "size"), First: u32.Draw(t, "first"),
 			Last: u32.Draw(t, "last"), LastPos: i64.Draw(t, "pos"), Aborts: rapid.Bool().Draw(t, "aborts"),
-			TxnsUnchecked: rapid.Bool().Draw(t, "unchecked"),
-			Largest:       index.TimeEntry{Timestamp: i64.Draw(t, "ts"), Offset: i64.Draw(t, "of")},
+			Largest: index.TimeEntry{Timestamp: i64.Draw(t, "ts"), Offset: i64.Draw(t, "of")},
 		}
 		for i := range seal.Indexes {
 			seal.Indexes[i] = FileSum{i64.Draw(t, "index"), u32.Draw(t, "sum")}

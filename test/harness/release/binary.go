@@ -10,6 +10,9 @@ import (
 	"tidemark/test/harness/repo"
 )
 
+// Previous is the commit of the last release, the only one from which a rolling upgrade is supported.
+const Previous = "b08b83fb"
+
 // building lets parallel tests find a release in the build cache, instead of compiling it side by side.
 var building sync.Mutex
 

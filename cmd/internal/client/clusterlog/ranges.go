@@ -12,8 +12,7 @@ import (
 	"tidemark/internal/offline/scan"
 )
 
-// candidates asks the leader for the first ranges that may match a query. It returns errUnsupported for Kafka and for
-// older versions of Tidemark.
+// candidates asks the leader for the first ranges that may match a query. It returns errUnsupported for Kafka.
 func (s session) candidates(q scan.Query) (found protocol.FindRangesResult, err error) {
 	if !protocol.SearchKeysFit(q.Keys) {
 		q.Keys = nil

@@ -112,7 +112,6 @@ func (s *stream) skipConfirmedGap() {
 }
 
 // mayBeGap is false if the leader shows that the offsets from the given one on are in object storage, or have a record.
-// A range from FindRanges shows neither, because Tidemark 0.4.0 also returns one for a gap.
 func (s session) mayBeGap(from int64) bool {
 	// A local log that starts after from shows the first, and a largest timestamp at or after from shows the second.
 	for timestamp, lowest := range map[int64]int64{earliestLocal: from + 1, maxTimestamp: from} {

@@ -146,7 +146,6 @@ func (d *topicDeletions) save() {
 	}
 	var text []byte
 	for _, id := range slices.SortedFunc(maps.Keys(d.waiting), state.ComparePartitions) {
-		// Earlier releases reject a line with more fields, but ignore all lines of a partition except the last.
 		if epoch := d.waiting[id].epoch; epoch != replica.NoEpoch {
 			text = fmt.Appendf(text, "%s %s %d %d\n", id.Topic, id.TopicID, id.Partition, -1-epoch)
 		}

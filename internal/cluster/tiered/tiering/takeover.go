@@ -53,7 +53,7 @@ func (c *bucketCheck) raiseEpoch(used int32) error {
 	return ctx.Err()
 }
 
-var errCannotRaiseEpoch = errors.New("the controller is Kafka or an older Tidemark, which cannot do that")
+var errCannotRaiseEpoch = errors.New("the controller is Kafka, which cannot do that")
 
 func (c *bucketCheck) requestEpoch(ctx context.Context, want int32) error {
 	id := c.guard.id

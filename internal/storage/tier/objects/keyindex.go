@@ -12,8 +12,7 @@ import (
 	"tidemark/internal/storage/tier/download"
 )
 
-// A key index is a separate object, because the manifest cannot describe it, and older releases check the sizes of the
-// other objects. A header takes the place of the manifest:
+// A key index is a separate object, because the manifest cannot describe it. A header takes the place of the manifest:
 //
 //	bytes  0          8            24             32
 //	      | TMKEYOB1 | segment id | size (int64) | the file in chunks, each encrypted if the segment is

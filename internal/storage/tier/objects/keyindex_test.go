@@ -53,7 +53,7 @@ func TestKeyIndexFollowsItsSegment(t *testing.T) {
 	}
 }
 
-// Kafka's plugin and older releases know only these objects.
+// Kafka's plugin knows only these objects.
 func TestKeyIndexChangesNoOtherObject(t *testing.T) {
 	without, with := newBucket(t), newBucket(t)
 	store := tiertest.Open(t, without, tier.Settings{})

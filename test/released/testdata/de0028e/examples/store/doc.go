@@ -1,2 +1,0 @@
-// Package tidemark holds the examples as they were released. Do not edit them.
-package tidemark

@@ -1,2 +1,0 @@
-// Package tidemarktest holds the examples as they were released. Do not edit them.
-package tidemarktest

@@ -1,2 +1,0 @@
-// Package vfs holds the examples as they were released. Do not edit them.
-package vfs
