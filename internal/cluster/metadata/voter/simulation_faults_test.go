@@ -169,13 +169,14 @@ func (d *disk) Inject(op faultfs.Op, _ string) error {
 // blow ends the process: by a kill, which leaves what is not synced in the page cache, or by a power loss.
 //
 // A crash can look like corruption if the node is catching up or truncating, or if only a few bytes of a batch are
-// lost. That counts as a loss of its files, and must wait its turn.
+// lost. That counts as a loss of its files, and must wait its turn. While the log is in memory, the files stay as they
+// were when the disk filled up, which may have been during a truncation.
 func (d *disk) blow() {
 	n, w, files := d.owner, d.owner.w, d.files
 	if w.chance(0.7) {
 		files = d.files.CrashClone(w.rng, []float64{0, 0, 0.5, 0.9}[w.rng.IntN(4)])
 	}
-	behind := n.log == nil || n.checked < w.end() || n.logEpoch < w.latestEpoch
+	behind := n.log == nil || n.log.InMemory() || n.checked < w.end() || n.logEpoch < w.latestEpoch
 	if n.hasVote && (behind && n.losesVoteOn(files) || d.losesOnlyEdge(files)) {
 		if !w.mayLose(n) {
 			return
