@@ -35,7 +35,7 @@ func (s *syncedTopics) has(topic string) bool {
 	override, _ := image.Config(metadata.TopicConfigs(topic)).Get(flushMessagesKey)
 	syncs, known := cache.byOverride.Load(override)
 	if !known {
-		syncs = s.settings.Topic(image, topic).Log.FlushMessages <= 1
+		syncs = new(s.settings.Topic(image, topic).Log).SyncsEachAppend()
 		cache.byOverride.Store(override, syncs)
 	}
 	return syncs.(bool)

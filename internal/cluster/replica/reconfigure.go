@@ -53,7 +53,7 @@ func (p *Partition) reconfigure(c TopicConfig) {
 		p.log.UpdateConfig(c.Log)
 	}
 	p.mu.Unlock()
-	if c.Log.FlushMessages == 1 {
+	if c.Log.SyncsEachAppend() {
 		p.startFlush() // an idle partition must not keep unsynced records
 	}
 	if lowered && p.advanceHighWatermark() {

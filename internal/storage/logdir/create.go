@@ -78,7 +78,7 @@ func (m *Manager) CreateAll(all []NewPartition) []CreateResult {
 	}
 	_ = group.Wait()
 	m.commitCreated(begun)
-	syncs := func(c *creation) bool { return c.Config.FlushMessages == 1 }
+	syncs := func(c *creation) bool { return c.Config.SyncsEachAppend() }
 	if m.opts.SyncsBegan != nil && slices.ContainsFunc(begun, syncs) {
 		m.opts.SyncsBegan()
 	}

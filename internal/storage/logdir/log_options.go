@@ -18,7 +18,7 @@ func (m *Manager) logOptions(f foundDir, whole vfs.Whole, a Assignment) commitlo
 	// The callbacks live as long as the log, so they capture only these values and not all of f.
 	d := f.dir
 	tp := f.tp
-	syncs := m.newSyncWatcher(a.Config.FlushMessages == 1)
+	syncs := m.newSyncWatcher(a.Config.SyncsEachAppend())
 	changed := func(log *commitlog.Log, found segment.Finding) {
 		syncs.logChanged(log)
 		m.logChanged(d, log, found)

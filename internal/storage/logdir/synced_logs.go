@@ -91,7 +91,7 @@ func (s *syncedLogs) write(brokerEpoch int64, partitions partitionSet) error {
 	return err
 }
 
-func syncsEachAppend(log *commitlog.Log) bool { return log.Config().FlushMessages == 1 }
+func syncsEachAppend(log *commitlog.Log) bool { return new(log.Config()).SyncsEachAppend() }
 
 // RecordSyncedLogs brings each directory's list of synced logs up to date. brokerEpoch is that of the current run.
 // Load must have completed.

@@ -110,6 +110,10 @@ func Default() Config {
 	}
 }
 
+// SyncsEachAppend reports whether each append is synced before it is acknowledged. Old Kafka releases allow
+// flush.messages=0, which has the same effect as 1.
+func (c *Config) SyncsEachAppend() bool { return c.FlushMessages <= 1 }
+
 // RemoteCopyEnabled reports whether the log's segments are copied to remote storage.
 func (c *Config) RemoteCopyEnabled() bool { return c.RemoteStorageEnable && !c.RemoteLogCopyDisable }
 
