@@ -65,18 +65,23 @@ func mildSchedule(seed uint64, rounds int, kinds *regexp.Regexp) (schedule []mil
 func (r *mildRun) inject(t *testing.T, f mildFault) {
 	r.Logf(t, "%v", f)
 	r.periods = append(r.periods, faultPeriod{start: time.Now().UnixMilli(), leaders: map[string]int{}})
+	period := &r.periods[len(r.periods)-1]
 	time.Sleep(2 * time.Second) // a fault can lose records that were sent shortly before it
 	switch f.Kind {
 	case brokerPause:
 		n := r.target(t, f.Brokers[0])
 		n.Pause(t)
-		r.stayFrozen(f.Length)
+		period.protected.from = time.Now().UnixMilli()
+		time.Sleep(f.Length)
+		period.protected.to = time.Now().UnixMilli()
 		n.Resume(t)
 	case diskStall:
 		disk := r.disks[r.target(t, f.Brokers[0])]
 		disk.fsfreeze(t, "--freeze")
-		r.stayFrozen(f.Length)
+		time.Sleep(f.Length)
 		disk.fsfreeze(t, "--unfreeze")
+		r.awaitAcks(t)
+		period.protected = timeSpan{period.start, time.Now().UnixMilli()}
 	case singleKill, killsInARow:
 		for _, id := range f.Brokers {
 			n := r.target(t, id)
@@ -102,11 +107,4 @@ func (r *mildRun) inject(t *testing.T, f mildFault) {
 		}
 	}
 	r.settle(t)
-}
-
-func (r *mildRun) stayFrozen(length time.Duration) {
-	p := &r.periods[len(r.periods)-1]
-	p.frozen = time.Now().UnixMilli()
-	time.Sleep(length)
-	p.thawed = time.Now().UnixMilli()
 }

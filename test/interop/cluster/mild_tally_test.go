@@ -19,9 +19,11 @@ type timeSpan struct{ from, to int64 }
 
 // faultPeriod is the time from shortly before one fault until the next period starts, in Unix milliseconds.
 type faultPeriod struct {
-	start          int64
-	frozen, thawed int64          // the broker was paused, or its disk stalled, all the time between these
-	leaders        map[string]int // for each topic, the number of partition leaders that the fault hit
+	start int64
+	// No record that is sent during protected may be lost. That is the time of a pause. A broker with a stalled disk
+	// keeps running, so there it is the whole period up to the test's own election of the preferred leaders.
+	protected timeSpan
+	leaders   map[string]int // for each topic, the number of partition leaders that the fault hit
 }
 
 // tally is the effect of one fault on one producer, or a sum of such effects.
@@ -30,7 +32,7 @@ type tally struct {
 	Fault int // an index into the schedule
 
 	Leaders, Acknowledged, Lost, Duplicated, Fatal int
-	LostWhileFrozen                                int   // the lost records that were sent during a pause or stall
+	LostProtected                                  int   // see faultPeriod.protected
 	WithoutWrites, UnderReplicated                 int64 // milliseconds
 }
 
@@ -53,8 +55,8 @@ func tallyFaults(p mildProducer, periods []faultPeriod, s *clients.Stream, copie
 		c.Acknowledged++
 		if copies[ack.Number] == 0 {
 			c.Lost++
-			if period := periods[c.Fault]; period.frozen < ack.Sent && ack.Sent < period.thawed {
-				c.LostWhileFrozen++
+			if span := periods[c.Fault].protected; span.from < ack.Sent && ack.Sent < span.to {
+				c.LostProtected++
 			}
 		}
 		if ack.Time-latest[ack.Partition] >= shortestGap {
@@ -93,7 +95,7 @@ func disjointSpans(spans []timeSpan, start int64) (disjoint []timeSpan) {
 }
 
 func TestMildTally(t *testing.T) {
-	periods := []faultPeriod{{start: 1000, frozen: 1200, thawed: 3000}, {start: 3200}}
+	periods := []faultPeriod{{start: 1000, protected: timeSpan{1200, 3000}}, {start: 3200}}
 	s := &clients.Stream{Failures: []clients.Failure{{Time: 3400}}, Acks: []clients.Ack{
 		{Number: 1, Sent: 900, Time: 950},
 		{Number: 2, Sent: 900, Time: 950, Partition: 1},
@@ -105,7 +107,7 @@ func TestMildTally(t *testing.T) {
 	got := tallyFaults(mildProducer{}, periods, s, map[int]int{1: 1, 2: 1, 5: 3, 6: 1, 7: 2},
 		[]timeSpan{{900, 1100}, {3200, 3500}})
 	want := []tally{
-		{Acknowledged: 5, Lost: 2, LostWhileFrozen: 1, Duplicated: 2, WithoutWrites: 2100, UnderReplicated: 100},
+		{Acknowledged: 5, Lost: 2, LostProtected: 1, Duplicated: 2, WithoutWrites: 2100, UnderReplicated: 100},
 		{Fault: 1, Acknowledged: 1, Duplicated: 1, Fatal: 1, UnderReplicated: 300},
 	}
 	if !slices.Equal(got, want) {

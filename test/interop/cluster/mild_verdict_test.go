@@ -34,7 +34,7 @@ func (r *mildResult) sum(selected func(tally) bool) (total tally, producers int)
 			total.Leaders += c.Leaders
 			total.Acknowledged += c.Acknowledged
 			total.Lost += c.Lost
-			total.LostWhileFrozen += c.LostWhileFrozen
+			total.LostProtected += c.LostProtected
 			total.Duplicated += c.Duplicated
 			total.Fatal += c.Fatal
 			total.WithoutWrites += c.WithoutWrites
@@ -47,7 +47,7 @@ func (r *mildResult) sum(selected func(tally) bool) (total tally, producers int)
 // worseThan describes each figure in which a cluster with the given brokers is worse than Kafka.
 //
 // Fatal errors and the records of idempotent producers have no margin. Neither has the loss of records that were sent
-// during a pause or stall, since they were not in flight when it began. Other records with acks=1 have
+// during a pause, since they were not in flight when it began, or around a disk stall. Other records with acks=1 have
 // [inFlightMargin]. No exactly-once producer may hang after the graceful stop of a Tidemark broker, even if some do on
 // Kafka. Other hangs are only reported, because librdkafka's bug strikes by chance in both programs.
 //
@@ -70,7 +70,7 @@ func (r *mildResult) worseThan(kafka *mildResult, brokers []cluster.Program) (fi
 		if hitsTidemark(f) {
 			margins[f.Kind] += inFlightMargin * len(f.Brokers)
 			compare(f, "lost records that were sent during the fault", 0,
-				func(c tally) bool { return c.Fault == i }, func(c tally) int { return c.LostWhileFrozen })
+				func(c tally) bool { return c.Fault == i }, func(c tally) int { return c.LostProtected })
 		}
 	}
 	lost, duplicated := func(c tally) int { return c.Lost }, func(c tally) int { return c.Duplicated }
@@ -113,8 +113,8 @@ func TestMildVerdict(t *testing.T) {
 		{"1", tally{Fault: kill, Lost: inFlightMargin + 1}, tally{Fault: kill, Lost: 1}, false},
 		{"1", tally{Fault: kill, Lost: inFlightMargin + 1}, tally{Fault: pause, Lost: 99}, true},
 		{"1", tally{Fault: kill, Duplicated: inFlightMargin + 1}, tally{}, true},
-		{"1", tally{Lost: 1, LostWhileFrozen: 1}, tally{Fault: otherPause, Lost: 99, LostWhileFrozen: 99}, true},
-		{"1", tally{Fault: pauseOfKafka, Lost: 99, LostWhileFrozen: 99}, tally{}, false},
+		{"1", tally{Lost: 1, LostProtected: 1}, tally{Fault: otherPause, Lost: 99, LostProtected: 99}, true},
+		{"1", tally{Fault: pauseOfKafka, Lost: 99, LostProtected: 99}, tally{}, false},
 	} {
 		c.ours.Acks, c.kafka.Acks = c.acks, c.acks
 		ours := &mildResult{Schedule: schedule, Tallies: []tally{c.ours}}
