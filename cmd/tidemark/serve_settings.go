@@ -114,6 +114,12 @@ func resolveEarly(props, set map[string]string) map[string]string {
 		}
 	}
 	resolved, _ := provider.Resolve(props, provider.LocalSystem())
+	for key, text := range props {
+		// The broker resolves the result again, and would take ${…} in a provider's value for a placeholder.
+		if strings.Contains(resolved[key], "${") {
+			resolved[key] = text
+		}
+	}
 	return resolved
 }
 

@@ -81,6 +81,7 @@ type baseNode struct {
 
 	metadataRepairs atomic.Int64
 
+	revoker          revoker
 	controllerServer *server.Server // set by serveQuorum
 	limiting         locks.Mutex    // serializes setLimits
 }

@@ -135,6 +135,9 @@ func configure(ctx context.Context, p *process) (b *Broker, err error) {
 	if p.opts.Properties, err = p.secrets.Resolve(p.opts.Properties); err != nil {
 		return nil, err
 	}
+	if p.opts.FirstUsers, err = p.secrets.ResolvePasswords(p.opts.Properties, p.opts.FirstUsers); err != nil {
+		return nil, err
+	}
 	warnOfZooKeeper(p)
 	p.limitMemory()
 	b = &Broker{role: pickRole(ctx, p)}

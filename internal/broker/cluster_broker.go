@@ -92,7 +92,7 @@ func (cb *clusterBroker) checkAgain(image *metadata.Image) error {
 	if err := checkPartitions(b, cb.dirs, image); err != nil {
 		return err
 	}
-	b.listeners.Reconfigure()
+	b.reconfigureListeners()
 	return nil
 }
 

@@ -237,9 +237,10 @@ func (c *clusterController) followAccess(stored *metadata.Image) {
 		applyACLs(stored)
 	}
 	usersChecked := false
-	c.controller.Node().Subscribe(func(_ *metadata.Delta, image *metadata.Image) {
+	c.controller.Node().Subscribe(func(d *metadata.Delta, image *metadata.Image) {
 		if image.MetadataVersion() > 0 {
 			c.users.Follow(image)
+			c.base.revoker.follow(d, image)
 			applyACLs(image)
 			usersChecked = usersChecked || control.WarnOfFirstUsers(c.base.log, c.base.opts.FirstUsers, image)
 		}

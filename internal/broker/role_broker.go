@@ -150,6 +150,7 @@ func (r *brokerRole) catchUp(ctx context.Context) error {
 	}
 	dirs.FitBootstrap(observer.Image())
 	r.acls.Follow(observer)
+	observer.Subscribe(r.revoker.follow)
 	r.controllers.PrefetchCredentials(observer)
 	return nil
 }

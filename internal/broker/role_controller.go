@@ -66,11 +66,12 @@ func (r *controllerRole) start(ctx context.Context) error {
 			return err
 		}
 		r.settings.Apply(node.Image())
-		r.listeners.Reconfigure()
+		r.reconfigureListeners()
 	}
 	node.Subscribe(func(d *metadata.Delta, image *metadata.Image) {
 		if len(d.Configs()) > 0 || d.FeaturesChanged() {
 			r.settings.Apply(image)
+			r.reconfigureListeners()
 			r.scheduler.Soon(r.limitControllerConnections)
 		}
 		r.quotas.Apply(image)

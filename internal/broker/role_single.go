@@ -78,6 +78,7 @@ func (r *singleRole) start(ctx context.Context) (err error) {
 		return err
 	}
 	r.acls.Follow(r.quorum)
+	r.quorum.Subscribe(r.revoker.follow)
 	r.metrics.WatchStandalone(r.quorum.Image)
 	r.service = newBrokerService(r.baseNode, r.dirs, serviceOptions{clusterID: r.dirs.ClusterID(), metadata: r.quorum,
 		clientView: r.quorum, features: func() protocol.Features { return features.OfSingleNode(r.quorum) }})

@@ -109,6 +109,10 @@ func serveQuorum(b *baseNode, clusterID string, c *control.Controller, rpc api.N
 	o.Controller = node
 	o.Metadata = node.LocalView()
 	o.NodeRPC = rpc
+	own, usesSCRAM := b.listeners.ControllerSCRAMLogin()
+	o.IsOwnUser = func(user string, mechanism int8) bool {
+		return usesSCRAM && own.User == user && own.Mechanism == mechanism
+	}
 	handler := api.New(o)
 	s, err := newServer(b, o.Profile, handler, handler.Versions(), metadata.NewImage())
 	if err != nil {
@@ -170,7 +174,7 @@ func newServer(b *baseNode, profile protocol.Profile, handler protocol.Handler, 
 	quotas *metadata.Image,
 ) (*server.Server, error) {
 	c := b.config()
-	return server.New(server.Options{Handler: handler, Versions: versions, Now: time.Now,
+	s, err := server.New(server.Options{Handler: handler, Versions: versions, Now: time.Now,
 		Controller: profile == protocol.Controller,
 		Logger:     b.loggers.Logger(loggers.Server),
 		Metrics:    b.fds.CountConnections(b.metrics.Server()), FreeDescriptor: b.fds.CloseIdle,
@@ -179,6 +183,10 @@ func newServer(b *baseNode, profile protocol.Profile, handler protocol.Handler, 
 		Limits:          b.fds.ConnectionLimits(b.opts.Network, b.settings.Node(), quotas),
 		Windows:         quota.Windows{Num: int(c.QuotaWindows), Size: c.QuotaWindow},
 		SendBufferBytes: int(c.SocketSendBufferBytes), ReceiveBufferBytes: int(c.SocketReceiveBufferBytes)})
+	if err == nil {
+		b.revoker.add(s)
+	}
+	return s, err
 }
 
 func (b *baseNode) lookupHost(ctx context.Context, host string) error {

@@ -158,10 +158,10 @@ func (s *brokerService) applyConfigs(image *metadata.Image) {
 func (s *brokerService) reconfigure() {
 	b := s.base
 	s.dirs.Logs().Configure(settings.DynamicDirectories(b.config()))
+	b.reconfigureListeners()
 	if !b.ready.Load() {
 		return // the remaining components read the current configs when they start
 	}
-	b.listeners.Reconfigure()
 	b.scheduler.Soon(func() {
 		s.limitConnections()
 		b.limitControllerConnections()

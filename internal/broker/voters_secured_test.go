@@ -2,13 +2,16 @@ package broker_test
 
 import (
 	"crypto/tls"
+	"errors"
 	"maps"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
@@ -132,6 +135,53 @@ func TestSoleControllerNeedsNoLoginToItself(t *testing.T) {
 		must.Value(admin.CreateTopic(t.Context(), 1, 1, nil, "a"))
 		if b.Quorum().Image().Topic("a") == nil {
 			t.Error("the broker does not show a topic that it has confirmed")
+		}
+	})
+}
+
+func TestSecuredVotersCloseTheConnectionsOfADeletedUser(t *testing.T) {
+	t.Parallel()
+	brokertest.Simulate(t, func(t *testing.T) {
+		ca := certs.NewCA(t)
+		nodes := brokertest.NewTrio(t, securedController(t, ca, "SCRAM-SHA-256",
+			`org.apache.kafka.common.security.scram.ScramLoginModule required username="node" password="secret";`))
+		for _, n := range nodes {
+			n.FirstUsers = map[string]string{"node": "secret", "alice": "secret"}
+		}
+		nodes.Start()
+		dialer := peer.Dialer{Clock: time.Now, Network: brokertest.NetworkOf(t),
+			SASL: scram.Auth{User: "alice", Pass: "secret"}.AsSha256Mechanism(),
+			TLS:  func(string) *tls.Config { return ca.ClientConfig(nil) }}
+		var conns []*peer.Conn
+		for _, n := range nodes {
+			conn := dialer.NewConn(n.Address, proc.Timeout)
+			defer conn.Close()
+			must.Value(conn.Request(t.Context(), &protocol.VoterRequest{From: 1}))
+			conns = append(conns, conn)
+		}
+
+		// A controller's listener must not store what the broker would reject.
+		response := must.Value(conns[0].Request(t.Context(), &kmsg.IncrementalAlterConfigsRequest{
+			Resources: []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker,
+				ResourceName: "2", Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+					{Name: "sasl.enabled.mechanisms", Value: new("PLAIN")}}}}}))
+		if r := response.(*kmsg.IncrementalAlterConfigsResponse).Resources[0]; r.ErrorCode != kerr.InvalidRequest.Code {
+			t.Errorf("a change of another node's SASL configs has the error code %d", r.ErrorCode)
+		}
+
+		remove := func(user string) error {
+			return must.Value(nodes[0].Admin().AlterUserSCRAMs(t.Context(),
+				[]kadm.DeleteSCRAM{{User: user, Mechanism: kadm.ScramSha256}}, nil)).Error()
+		}
+		if err := remove("node"); !errors.Is(err, kerr.InvalidRequest) {
+			t.Errorf("the deletion of the controllers' own user: %v", err)
+		}
+		must.Succeed(t, remove("alice"))
+		for _, conn := range conns {
+			eventually.True(t, "the end of the connection", func() bool {
+				_, err := conn.Request(t.Context(), &protocol.VoterRequest{From: 1})
+				return err != nil
+			})
 		}
 	})
 }

@@ -165,12 +165,12 @@ func (n *Node) checkBrokerProps(perBroker bool, props map[string]string, keys []
 	if err := next.resolve(); err != nil {
 		return err
 	}
-	if err := cmp.Or(n.checkSteps(&next), n.checkWithHost(&next, props, keys)); err != nil {
+	if err := cmp.Or(n.checkSteps(&next), n.checkWithHost(&next, keys)); err != nil {
 		// As in Kafka, the message has the cause in place of the value.
 		return invalidConfig("Invalid value %s%s for configuration Invalid dynamic configuration",
 			"org.apache.kafka.common.config.ConfigException: ", err)
 	}
-	return n.checkNewGuards(&next)
+	return cmp.Or(n.checkNewGuards(&next), n.checkNoRestart(&next, props, stored))
 }
 
 // withoutNewer omits keys that only a later Kafka release defines, unless they are already stored. The current release

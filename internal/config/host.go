@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 
 	"tidemark/internal/config/provider"
@@ -60,49 +59,53 @@ func (n *Node) placeholderFiller(dynamic map[string]string) func(key, text strin
 	}
 	if n.static[provider.Key] != "" {
 		providers, _ := provider.New(n.static, n.host.System) // validated at startup
-		return providers.Fill
+		return onlySettings(providers.Fill)
 	}
 	providers, unsupported := provider.New(dynamic, n.host.System)
-	return func(key, text string) (string, error) {
-		if def := brokerDefinition(key); def == nil || def.Type != Password {
-			return text, nil
+	return onlySettings(func(key, text string) (string, error) {
+		if def := settingDefinition(key); def.Type != Password {
+			return new(provider.Set).Fill(key, text)
 		}
 		value, err := providers.Fill(key, text)
 		return value, cmp.Or(unsupported, err)
+	})
+}
+
+// onlySettings restricts fill to the keys that a broker reads. Tools store their own data under other keys.
+func onlySettings(fill func(key, text string) (string, error)) func(key, text string) (string, error) {
+	return func(key, text string) (string, error) {
+		if settingDefinition(key) == nil {
+			return text, nil
+		}
+		return fill(key, text)
 	}
 }
 
-// fileOnlyKeys can be set only in server.properties, with or without a prefix, because they control which tokens are
-// accepted and where the broker sends requests. Kafka uses a URL allowlist instead.
-var fileOnlyKeys = []string{"sasl.oauthbearer.jwks.endpoint.url", "tidemark.oauth.unsecured"}
+// settingDefinition finds the definition of a key that may have the prefixes of a listener and a SASL mechanism.
+func settingDefinition(name string) *Definition {
+	if base, ok := listenerBase(name); ok {
+		return mechanismDefinition(base)
+	}
+	return brokerDefinition(name)
+}
 
-// checkWithHost checks that the running broker can apply a change. dynamic holds the new configs with their
-// placeholders.
-func (n *Node) checkWithHost(next *Node, dynamic map[string]string, keys []string) error {
+// CheckPlaceholders returns an error if a stored TLS or SASL config of a listener has a placeholder that cannot be
+// filled in. The listener must not start with the static value instead, which the stored one was meant to replace.
+func (s ListenerSettings) CheckPlaceholders() error {
+	for _, name := range SecurityKeys(override(s.node.dynamicDefault, s.node.dynamicBroker)) {
+		applies := strings.HasPrefix(name, s.OwnKey("")) || !strings.HasPrefix(name, listenerPrefix)
+		if err := s.node.unused[name]; applies && err != nil && !errors.Is(err, ErrIgnored) {
+			return fmt.Errorf("stored dynamic config: %w\nto delete it, use kafka-configs with --bootstrap-controller, "+
+				"or start a single node with --listen 127.0.0.1:9092 first", err)
+		}
+	}
+	return nil
+}
+
+// checkWithHost checks that the running broker can apply a change. keys lists the keys in the request.
+func (n *Node) checkWithHost(next *Node, keys []string) error {
 	if n.host == nil {
 		return nil
 	}
-	for name, text := range next.effective {
-		fileOnly := slices.ContainsFunc(fileOnlyKeys, func(key string) bool { return strings.HasSuffix(name, key) })
-		if fileOnly && text != n.effective[name] && text != n.static[name] {
-			return fmt.Errorf("%s can be changed only in server.properties", name)
-		}
-	}
-	err := n.host.Check(next, keys)
-	if err != nil && n.static[provider.Key] == "" && (next.fillsJAAS(dynamic) || next.fillsJAAS(n.dynamicBroker)) {
-		return errors.New("a listener cannot work with these settings; the reason may quote a value from a config " +
-			"provider, and is shown only if server.properties declares config.providers")
-	}
-	return err
-}
-
-// fillsJAAS reports whether a provider has supplied part of a JAAS config. Listener errors quote the class and paths in
-// such a config, so they could leak the provider's value.
-func (n *Node) fillsJAAS(dynamic map[string]string) bool {
-	for name, text := range dynamic {
-		if strings.HasSuffix(name, JAASKey) && strings.Contains(text, "${") && n.effective[name] != text {
-			return true
-		}
-	}
-	return false
+	return n.host.Check(next, keys)
 }

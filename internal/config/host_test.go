@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -16,13 +17,13 @@ func TestProvidersOfDynamicConfigs(t *testing.T) {
 		System: provider.System{LookupEnv: func(string) (string, bool) { return "a", true }}}
 	for _, c := range []struct{ static, dynamic, password, location string }{
 		{declared + "A", used, "a", "a"},
-		{"broker.rack=r", declared + "A;" + used, "a", "${e:A}"}, // DescribeConfigs would show the location
-		{declared + "B", declared + "A;" + used, "", "${e:A}"},   // a client cannot lift the allow list
+		{"broker.rack=r", declared + "A;" + used, "a", ""}, // DescribeConfigs would show the location
+		{declared + "B", declared + "A;" + used, "", ""},   // a client cannot lift the allow list
 	} {
 		static := alone(t, settings(c.static)).WithHost(host)
 		n, _ := static.WithDynamic(nil, settings(c.dynamic))
 		err := static.CheckBrokerConfigs(true, settings(c.dynamic))
-		if n.effective[password] != c.password || n.effective[location] != c.location || (err != nil) != (c.password == "") {
+		if n.effective[password] != c.password || n.effective[location] != c.location || (err != nil) != (c.location == "") {
 			t.Errorf("%+v: got %q, %q, %v", c, n.effective[password], n.effective[location], err)
 		}
 	}
@@ -41,5 +42,40 @@ func TestInvalidValueIsReportedAsItsPlaceholder(t *testing.T) {
 				t.Errorf("%s with the static configs %s: %v", key, static, err)
 			}
 		}
+	}
+}
+
+func TestListenersAndSASLCannotChangeDynamically(t *testing.T) {
+	const jaas, mechanisms = "listener.name.x.plain.sasl.jaas.config", "sasl.enabled.mechanisms"
+	stored := map[string]string{jaas: "stored"}
+	static := alone(t, settings(mechanisms+"=PLAIN")).WithHost(Host{Check: func(*Node, []string) error { return nil }})
+	n, _ := static.WithDynamic(nil, stored)
+	for change, isRejected := range map[string]bool{
+		jaas + "=new": true, mechanisms + "=GSSAPI": true, "listener.name.x.connections.max.reauth.ms=1": true,
+		"listener.name.x.oauthbearer.sasl.oauthbearer.jwks.endpoint.url=file:/a": true,
+		"listener.name.x.tidemark.oauth.unsecured=true":                          true,
+		jaas + "=stored": false, mechanisms + "=PLAIN": false, "listener.name.sasl.max.connections=5": false,
+	} {
+		key, value, _ := strings.Cut(change, "=")
+		for api, err := range map[string]error{
+			"IncrementalAlterConfigs": n.CheckBrokerChanges(true, stored, []Change{{Name: key, Value: value}}),
+			"AlterConfigs":            n.CheckBrokerConfigs(true, override(stored, settings(change))),
+		} {
+			if (err != nil) != isRejected || isRejected && !strings.HasPrefix(err.Error(), key+" cannot be changed") {
+				t.Errorf("%s with %s: %v", change, api, err)
+			}
+		}
+	}
+	if err := errors.Join(n.CheckBrokerConfigs(true, nil),
+		n.CheckBrokerChanges(true, stored, []Change{{Name: jaas, Op: Delete}})); err != nil {
+		t.Errorf("a stored value cannot be deleted: %v", err)
+	}
+}
+
+func TestStoredPlaceholderDoesNotFallBackToTheFile(t *testing.T) {
+	static := alone(t, settings("broker.rack=r")).WithHost(Host{})
+	n, _ := static.WithDynamic(nil, map[string]string{"listener.name.x.plain.sasl.jaas.config": "user_a=${env:A}"})
+	if n.OfListener("X").CheckPlaceholders() == nil || n.OfListener("Y").CheckPlaceholders() != nil {
+		t.Error("the placeholder must keep only its own listener from starting")
 	}
 }

@@ -46,6 +46,16 @@ func (s ListenerSettings) OwnKey(key string) string { return s.prefixes[0] + key
 // Own reports whether the key is set with the longest prefix.
 func (s ListenerSettings) Own(key string) bool { return s.Key(key) == s.OwnKey(key) }
 
+// KeyInAnyCase returns a key that has the value and is [ListenerSettings.OwnKey] except for its case, or "".
+func (s ListenerSettings) KeyInAnyCase(key, value string) string {
+	for _, name := range SecurityKeys(s.node.effective) {
+		if strings.EqualFold(name, s.OwnKey(key)) && strings.EqualFold(Trim(s.node.effective[name]), value) {
+			return name
+		}
+	}
+	return ""
+}
+
 // IsSet reports whether the key is set, with or without a prefix.
 func (s ListenerSettings) IsSet(key string) bool {
 	_, set := s.node.effective[s.Key(key)]
@@ -85,20 +95,6 @@ func (s ListenerSettings) value(key string) value {
 	}
 	v, _ := brokerDefinition(key).parse(s.node.effective[name]) // validated by checkListenerSettings
 	return v
-}
-
-// SameListeners reports whether both nodes have the same listeners and the same SASL settings.
-func (n *Node) SameListeners(other *Node) bool {
-	for _, props := range []map[string]string{n.effective, other.effective} {
-		for name := range props {
-			base, _ := listenerBase(name) // the listener itself may be named sasl
-			isSASLKey := strings.Contains(cmp.Or(base, name), "sasl.") || strings.HasSuffix(name, ".reauth.ms")
-			if isSASLKey && n.effective[name] != other.effective[name] {
-				return false
-			}
-		}
-	}
-	return slices.Equal(n.broker.Listeners, other.broker.Listeners)
 }
 
 // SecurityKeys returns the keys of props that configure TLS or SASL, sorted.

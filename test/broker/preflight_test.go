@@ -129,6 +129,15 @@ var settingRefusals = []refusal{
 		a.set("sasl.enabled.mechanisms=OAUTHBEARER", "listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config="+
 			"org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required;")
 	}, "without a validator"},
+	{"OAuth without an issuer", "scm", false, func(a *attempt) {
+		const own, classes = "listener.name.sasl_plaintext.oauthbearer.", "org.apache.kafka.common.security.oauthbearer."
+		a.addListener("SASL_PLAINTEXT://127.0.0.1:0")
+		a.set("sasl.enabled.mechanisms=OAUTHBEARER", own+"sasl.jaas.config="+classes+"OAuthBearerLoginModule required;",
+			own+"sasl.server.callback.handler.class="+classes+"OAuthBearerValidatorCallbackHandler")
+	}, "sasl.oauthbearer.expected.issuer"},
+	{"unresolved placeholder", "scm", false, func(a *attempt) {
+		a.set("ssl.key.password=${env:KEY}")
+	}, "config.providers"},
 	{"keystore of the controller", "cov", false, func(a *attempt) {
 		a.set("listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL", "ssl.keystore.password=secret",
 			"ssl.keystore.location="+a.root+"/missing.p12")

@@ -1,70 +1,92 @@
 package listeners
 
 import (
-	"fmt"
+	"errors"
+	"maps"
 	"slices"
 	"time"
 
 	"tidemark/internal/config"
-	"tidemark/internal/security/keystore"
-	"tidemark/internal/security/secretfile"
+	"tidemark/internal/security/sasl"
 )
 
-// CheckChange rejects a change of configs that a listener could not work with. New listeners and SASL settings
-// apply only at the next startup, and a broker that fails to start cannot be asked to undo them.
-func (s *Set) CheckChange(next *config.Node, keys []string) error {
-	if err := s.checkStores(next, keys); err != nil {
-		return err
-	}
-	for _, l := range next.Broker().Listeners {
-		if err := s.checkFutureListener(next, l); err != nil {
-			return fmt.Errorf("the next startup would fail: listener %s: %w", l.Name, err)
+// Reconfigure applies the current configs: it reloads the keystores and truststores, and withdraws the access that the
+// listeners and SASL settings no longer grant. It reports whether any access is withdrawn.
+//
+// A broker rejects new values for listeners and SASL, but a stored value may be deleted, and a Kafka controller accepts
+// any change. What such a change adds has to wait for a restart. What it removes must not.
+func (s *Set) Reconfigure() (withdrawn bool) {
+	s.renewStores(time.Now())
+	next := s.opts.Config()
+	denied := map[access]error{}
+	if !s.secured.SameListeners(next) {
+		for _, l := range s.All() {
+			maps.Copy(denied, s.withdrawnFrom(l, next))
 		}
+		s.opts.Log.Warn("the stored configs of listeners or SASL have changed: restart the node to apply them. Until "+
+			"then, it rejects the clients that the new configs may not admit", "rejects_clients", len(denied) > 0)
 	}
-	return nil
+	s.withdrawn.Store(&denied)
+	return len(denied) > 0
 }
 
-// checkFutureListener loads the keystores and SASL mechanisms that a listener would have after a restart with the next
-// configs. It skips what the change does not affect.
-func (s *Set) checkFutureListener(next *config.Node, l config.Listener) error {
-	current := s.opts.Config()
-	sameListeners := next.SameListeners(current)
-	if len(s.controller) == 0 && slices.Contains(next.Broker().ControllerListenerNames, l.Name) {
-		if sameListeners {
-			return nil
-		}
-		return s.checkControllerLogins(next, l)
+// access is a way into the node. An empty mechanism or user stands for all.
+type access struct{ listener, mechanism, user string }
+
+var errWithdrawn = errors.New("a change of the stored configs has removed or altered this listener, SASL mechanism or " +
+	"user; the new configs apply after a restart of the node")
+
+// admissionKeys holds the keys that decide whom a mechanism admits, and as which user.
+var admissionKeys = map[string][]string{
+	"GSSAPI": {config.JAASKey, "sasl.kerberos.principal.to.local.rules", "sasl.kerberos.service.name"},
+	"OAUTHBEARER": {config.JAASKey, serverHandlerKey, unsecuredKey, jwksKey, issuerKey, audienceKey, anyIssuerKey,
+		anyAudienceKey, "sasl.oauthbearer.sub.claim.name"},
+}
+
+// withdrawnFrom returns the access that a running listener grants, but might not grant with the next configs.
+func (s *Set) withdrawnFrom(l *Listener, next *config.Node) map[access]error {
+	isSame := func(c config.Listener) bool { return c.Name == l.Name && c.Protocol == l.config.Protocol }
+	// As in Kafka, a change of listeners does not close a controller listener.
+	if slices.Contains(s.clients, l) && !slices.ContainsFunc(next.Broker().Listeners, isSame) {
+		return map[access]error{{listener: l.Name}: errWithdrawn}
 	}
-	if settings := s.tlsSettings(next, l); l.UsesTLS() && (!sameListeners || !settings.Equal(s.tlsSettings(current, l))) {
-		if _, err := keystore.NewServer(settings, secretfile.Read, time.Now); err != nil {
-			return err
-		}
-	}
-	if sameListeners || !l.UsesSASL() {
+	if l.SASL == nil {
 		return nil
 	}
-	enabled, err := enabledMechanisms(next.OfListener(l.Name))
-	for _, name := range enabled {
-		if err := s.tryMechanism(next, l.Name, name); err != nil {
-			return fmt.Errorf("mechanism %s: %w", name, err)
+	denied := map[access]error{}
+	for _, offer := range l.SASL.Offers {
+		before, after := s.secured.OfListener(l.Name).OfMechanism(offer.Name), next.OfListener(l.Name).OfMechanism(offer.Name)
+		differs := func(key string) bool {
+			old, _ := before.Raw(key)
+			now, _ := after.Raw(key)
+			return old != now
+		}
+		enabled := slices.Contains(next.OfListener(l.Name).List(config.MechanismsKey), offer.Name)
+		if !enabled || slices.ContainsFunc(admissionKeys[offer.Name], differs) {
+			denied[access{l.Name, offer.Name, ""}] = errWithdrawn
+		}
+		if running, isPlain := offer.Mechanism.(plainUsers); isPlain && differs(config.JAASKey) {
+			modules, _ := s.jaasModules(next, l.Name, offer.Name) // an invalid config admits nobody
+			kept := plainPasswords(modules)
+			for user, password := range running.passwords {
+				if kept[user] != password {
+					denied[access{l.Name, offer.Name, user}] = errWithdrawn
+				}
+			}
 		}
 	}
-	return err
+	return denied
 }
 
-func (s *Set) tryMechanism(next *config.Node, listener, name string) error {
-	modules, err := s.supportedModules(next, listener, name)
-	if err != nil {
-		return err
+// revoked returns why a client of a listener may no longer be served, or nil. The login is zero before authentication.
+func (s *Set) revoked(listener string, login sasl.Login) error {
+	if denied := s.withdrawn.Load(); denied != nil {
+		for _, a := range []access{{listener, "", ""}, {listener, login.Mechanism, ""},
+			{listener, login.Mechanism, login.User}} {
+			if err := (*denied)[a]; err != nil {
+				return err
+			}
+		}
 	}
-	return s.mechanisms.checkSetUp(name, next.OfListener(listener).OfMechanism(name), modules)
-}
-
-// Reconfigure reloads the keystores and truststores from the current configs, and warns about changes that need a
-// restart.
-func (s *Set) Reconfigure() {
-	if !s.secured.SameListeners(s.opts.Config()) {
-		s.opts.Log.Warn("listeners or SASL settings were changed dynamically: the change takes effect after a restart")
-	}
-	s.renewStores(time.Now())
+	return s.mechanisms.users.revoked(login)
 }

@@ -17,6 +17,7 @@
 //   - tls.go: keystores and their renewal
 //   - logins.go, mechanisms.go, jaas.go: the SASL mechanisms of a listener; authentication metrics and audit logging
 //   - scram.go, oauth.go, kerberos.go: the settings and keys of one mechanism each
+//   - protections.go, changes.go: mistakes that end startup, and the access that a change of configs withdraws
 //   - dialers.go: connections to other nodes
 //
 // Concurrency: the steps of startup run on one goroutine. The other methods are safe for concurrent use afterwards.

@@ -3,6 +3,7 @@ package listeners
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -46,7 +47,7 @@ func (s *Set) jaasModules(node *config.Node, listener, mechanism string) ([]jaas
 	own := strings.ToLower(listener) + ".KafkaServer"
 	for _, section := range []string{own, "KafkaServer"} {
 		if modules := file[section]; modules != nil {
-			return modules, nil
+			return modules, checkExpanded(modules, path, key)
 		}
 	}
 	advice := "set " + key + ", or specify a file with one of these sections in " + config.JAASFileKey
@@ -56,6 +57,20 @@ func (s *Set) jaasModules(node *config.Node, listener, mechanism string) ([]jaas
 	//nolint:staticcheck // Kafka's text
 	return nil, fmt.Errorf("Could not find a 'KafkaServer' or '%s' entry in the JAAS configuration. System property "+
 		"'%s' is %s\n%s", own, jaas.FileProperty, cmp.Or(path, "not set"), advice)
+}
+
+// checkExpanded rejects the placeholder ${{…}} of a template, which Java leaves in the value.
+func checkExpanded(modules []jaas.Module, path, ownKey string) error {
+	for _, m := range modules {
+		for _, option := range slices.Sorted(maps.Keys(m.Options)) {
+			if strings.Contains(m.Options[option], "${{") {
+				return fmt.Errorf("JAAS file %s: the value of %q has a placeholder ${{…}} that nothing fills in: replace "+
+					"it. If the value really contains these characters, set %s and supply it through a config provider",
+					path, option, ownKey)
+			}
+		}
+	}
+	return nil
 }
 
 // jaasFile returns the path of the JAAS file, or "".

@@ -65,10 +65,11 @@ func (s *Set) loginReporter(listener string) func(*protocol.Conn, sasl.Login, er
 
 // checkControllerLogins rejects SASL settings of a controller listener with which Kafka would not start. A single node
 // does not open that listener, but the same file should work in Kafka.
-func (s *Set) checkControllerLogins(node *config.Node, l config.Listener) error {
+func (s *Set) checkControllerLogins(l config.Listener) error {
 	if !l.UsesSASL() {
 		return nil
 	}
+	node := s.secured
 	settings := node.OfListener(l.Name)
 	enabled := settings.List(config.MechanismsKey)
 	for _, name := range enabled {

@@ -52,7 +52,8 @@ func (m mechanisms) setUp(name string, settings config.ListenerSettings,
 	modules []jaas.Module) (sasl.Mechanism, error) {
 	switch name {
 	case "PLAIN":
-		return sasl.Plain(plainPasswords(modules)), nil
+		passwords := plainPasswords(modules)
+		return plainUsers{sasl.Plain(passwords), passwords}, nil
 	case "SCRAM-SHA-256":
 		return m.users.scram(sasl.ScramSHA256), nil
 	case "SCRAM-SHA-512":
@@ -65,11 +66,8 @@ func (m mechanisms) setUp(name string, settings config.ListenerSettings,
 	return nil, fmt.Errorf("not supported: remove it from %s", settings.Key(config.MechanismsKey))
 }
 
-// checkSetUp checks that setUp would succeed, without logging warnings or leaving background tasks running.
-func (m mechanisms) checkSetUp(name string, settings config.ListenerSettings, modules []jaas.Module) error {
-	m.log = slog.New(slog.DiscardHandler)
-	m.scheduler = scheduler.New(1)
-	defer m.scheduler.Stop()
-	_, err := m.setUp(name, settings, modules)
-	return err
+// plainUsers is the PLAIN mechanism, with the passwords that it was set up with.
+type plainUsers struct {
+	sasl.Mechanism
+	passwords map[string]string
 }

@@ -3,6 +3,7 @@ package listeners
 import (
 	"crypto/rand"
 	"encoding/base64"
+	"errors"
 	"strings"
 	"sync"
 	"time"
@@ -82,5 +83,27 @@ func (u *scramUsers) forgetTokenKeys() {
 		if u.image().DelegationToken(key.(tokenLogin).id) == nil {
 			u.tokenKeys.Delete(key)
 		}
+	}
+}
+
+// revoked returns an error if a client has authenticated with a SCRAM credential that no longer exists.
+func (u *scramUsers) revoked(login sasl.Login) error {
+	mechanism, isSCRAM := scramMechanisms[login.Mechanism]
+	switch {
+	case !isSCRAM:
+	case login.TokenID != "" && u.image().DelegationToken(login.TokenID) == nil:
+		return errors.New("the delegation token was removed")
+	case login.TokenID == "" && u.image().ScramCredential(login.User, mechanism) == nil:
+		return errors.New("the SCRAM user was deleted")
+	}
+	return nil
+}
+
+// DeletedBy returns a function that reports whether a change of the metadata has deleted the credential of a login,
+// even if it has also created a new one.
+func DeletedBy(d *metadata.Delta) func(sasl.Login) bool {
+	return func(login sasl.Login) bool {
+		mechanism, isSCRAM := scramMechanisms[login.Mechanism]
+		return isSCRAM && login.TokenID == "" && d.RemovedScramCredential(login.User, mechanism)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"tidemark/internal/base/network"
@@ -12,6 +13,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/security/kerberos"
+	"tidemark/internal/security/sasl"
 )
 
 // Options are the inputs of a [Set]. All but SystemProperties are required.
@@ -59,6 +61,7 @@ type Set struct {
 	secured    *config.Node // the configs that LoadSecurity has read
 	tls        tlsListeners
 	mechanisms mechanisms
+	withdrawn  atomic.Pointer[map[access]error] // set by Reconfigure
 }
 
 // New returns a set without listeners. It reads no file and starts nothing.
@@ -105,7 +108,7 @@ func (s *Set) LoadSecurity() error {
 // add creates a client listener. A controller listener is only validated.
 func (s *Set) add(c config.Listener) error {
 	if slices.Contains(s.secured.Broker().ControllerListenerNames, c.Name) {
-		return s.checkControllerLogins(s.secured, c)
+		return s.checkControllerLogins(c)
 	}
 	l := newListener(c)
 	s.clients = append(s.clients, l)
@@ -113,6 +116,10 @@ func (s *Set) add(c config.Listener) error {
 }
 
 func (s *Set) secure(l *Listener) (err error) {
+	l.Revoked = func(login sasl.Login) error { return s.revoked(l.Name, login) }
+	if err := s.checkProtections(l.config); err != nil {
+		return err
+	}
 	if l.config.UsesTLS() {
 		l.TLS, err = s.handshake(l)
 	}

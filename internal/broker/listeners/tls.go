@@ -192,9 +192,9 @@ func (l *tlsListener) warnOfExpiry(now time.Time) {
 		"subject", c.Subject.String(), "expires", c.NotAfter)
 }
 
-// checkStores validates the keystores and truststores of a dynamic config change. It skips unaffected listeners, so
+// CheckChange validates the keystores and truststores of a dynamic config change. It skips unaffected listeners, so
 // that a bad file does not block other changes.
-func (s *Set) checkStores(next *config.Node, keys []string) error {
+func (s *Set) CheckChange(next *config.Node, keys []string) error {
 	s.tls.mu.Lock()
 	all := s.tls.all
 	betweenNodes := s.tls.betweenNodes

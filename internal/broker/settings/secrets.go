@@ -2,6 +2,8 @@ package settings
 
 import (
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 
 	"tidemark/internal/config/provider"
@@ -16,14 +18,32 @@ type SecretFiles struct {
 
 // Resolve fills in the placeholders of config.providers. It runs before anything reads the static configs.
 func (s *SecretFiles) Resolve(props map[string]string) (map[string]string, error) {
-	WarnOfKeys(s.Log, "the text ${…} itself is used as a secret, because it refers to no provider in config.providers",
-		provider.KeysWithUndeclared(props))
+	return provider.ResolveAll(props, s.system())
+}
+
+// ResolvePasswords returns the passwords of users with their placeholders filled in by the providers that props
+// declares.
+func (s *SecretFiles) ResolvePasswords(props, passwords map[string]string) (map[string]string, error) {
+	providers, err := provider.New(props, s.system())
+	if err != nil {
+		return nil, err
+	}
+	resolved := maps.Clone(passwords)
+	for _, user := range slices.Sorted(maps.Keys(passwords)) {
+		if resolved[user], err = providers.Fill("the password of the initial user "+user, passwords[user]); err != nil {
+			return nil, err
+		}
+	}
+	return resolved, nil
+}
+
+func (s *SecretFiles) system() provider.System {
 	system := provider.LocalSystem()
 	system.ReadFile = func(path string) ([]byte, error) {
 		s.WarnIfExposed(path)
 		return secretfile.Read(path)
 	}
-	return provider.Resolve(props, system)
+	return system
 }
 
 // WarnIfExposed warns once if all users can read a file that holds secrets.

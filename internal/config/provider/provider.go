@@ -82,9 +82,35 @@ func New(props map[string]string, system System) (*Set, error) {
 
 var placeholder = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\$\{[^}]*\}`) })
 
-// Fill replaces the placeholders in the value of a key. As in Kafka, a placeholder with no provider or no value is left
-// unchanged. In a secret, a missing value is an error, because the text of the placeholder would become the password.
+// unclosed matches the start of a placeholder that lacks its closing brace.
+var unclosed = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\$\{\w+:[^}]*$`) })
+
+var errNoProvider = errors.New("no provider in config.providers fills in its placeholder ${…}: declare the provider " +
+	"and write ${PROVIDER:NAME}, or replace the placeholder. If the value really contains these characters, supply " +
+	"it through a provider, whose values are used as they are")
+
+// Fill replaces the placeholders in the value of a broker's key. A placeholder that cannot be resolved is an error,
+// whereas Kafka uses its text as the value.
 func (s *Set) Fill(key, text string) (string, error) {
+	if !strings.Contains(text, "${") {
+		return text, nil
+	}
+	hasProvider := func(found string) bool {
+		name, _, hasColon := strings.Cut(found[len("${"):], ":")
+		// In a principal mapping rule, ${NAME} refers to a group of the regular expression.
+		return hasColon && s.sources[name] != nil || !hasColon && strings.HasSuffix(key, ".rules")
+	}
+	if unclosed().MatchString(text) || len(slices.DeleteFunc(placeholder().FindAllString(text, -1), hasProvider)) > 0 {
+		return text, fmt.Errorf("cannot fill in %s: %w", key, errNoProvider)
+	}
+	return s.fill(key, text, true)
+}
+
+// fillKnown is like Fill, but as in Kafka, it leaves a placeholder with no provider or no value unchanged. Only in a
+// secret is a missing value an error.
+func (s *Set) fillKnown(key, text string) (string, error) { return s.fill(key, text, isSecret(key)) }
+
+func (s *Set) fill(key, text string, needsValue bool) (string, error) {
 	if len(s.sources) == 0 {
 		return text, nil
 	}
@@ -94,7 +120,7 @@ func (s *Set) Fill(key, text string) (string, error) {
 		if err == nil {
 			return value
 		}
-		if _, missing := errors.AsType[missingError](err); !missing || isSecret(key) {
+		if _, missing := errors.AsType[missingError](err); !missing || needsValue {
 			failed = cmp.Or(failed, err)
 		}
 		return found
@@ -123,12 +149,23 @@ func (s *Set) lookUp(found string) (string, error) {
 }
 
 // Resolve returns a copy of props with its placeholders resolved by the providers that it declares. On error, it still
-// resolves as many as possible.
+// resolves as many as possible. It is for tools, which read only some of the settings, so it leaves the placeholders
+// unchanged that Kafka's clients leave unchanged.
 func Resolve(props map[string]string, system System) (map[string]string, error) {
+	return resolve(props, system, (*Set).fillKnown)
+}
+
+// ResolveAll is like [Resolve], but fails unless it can resolve every placeholder. It is for a broker's settings.
+func ResolveAll(props map[string]string, system System) (map[string]string, error) {
+	return resolve(props, system, (*Set).Fill)
+}
+
+func resolve(props map[string]string, system System, fill func(s *Set, key, text string) (string, error),
+) (map[string]string, error) {
 	s, firstErr := New(props, system)
 	resolved := make(map[string]string, len(props))
 	for _, key := range slices.Sorted(maps.Keys(props)) {
-		text, err := s.Fill(key, props[key])
+		text, err := fill(s, key, props[key])
 		resolved[key] = text
 		firstErr = cmp.Or(firstErr, err)
 	}
@@ -151,21 +188,4 @@ func HoldsSecrets(props map[string]string) bool {
 		}
 	}
 	return false
-}
-
-// KeysWithUndeclared returns the sorted keys of the secrets that refer to an undeclared provider. As in Kafka, the text
-// of such a placeholder becomes the secret.
-func KeysWithUndeclared(props map[string]string) (keys []string) {
-	declared := strings.Fields(strings.ReplaceAll(props[Key], ",", " "))
-	undeclared := func(found string) bool {
-		name, _, _ := strings.Cut(found[len("${"):], ":")
-		return !slices.Contains(declared, name)
-	}
-	for key, text := range props {
-		if isSecret(key) && slices.ContainsFunc(placeholder().FindAllString(text, -1), undeclared) {
-			keys = append(keys, key)
-		}
-	}
-	slices.Sort(keys)
-	return keys
 }

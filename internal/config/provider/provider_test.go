@@ -85,6 +85,9 @@ func TestDirectories(t *testing.T) {
 	if err := os.Symlink("../inner", root+"/in/outside"); err != nil {
 		t.Fatal(err)
 	}
+	if err := os.Symlink("../inner/other", root+"/in/leak"); err != nil {
+		t.Fatal(err)
+	}
 	resolve := func(key, text string) (string, error) {
 		got, err := Resolve(map[string]string{Key: "dir", Key + ".dir.class": directoryClass,
 			Key + ".dir.param.allowed.paths": root + "/in", key: strings.ReplaceAll(text, "ROOT", root)}, LocalSystem())
@@ -93,12 +96,9 @@ func TestDirectories(t *testing.T) {
 	if got, err := resolve("a", "${dir:ROOT/in:rack} ${dir:ROOT/in/:line}"); got != "zone-a a\\b\n" || err != nil {
 		t.Errorf("got %q, %v", got, err)
 	}
-	if _, err := resolve("password", "${dir:ROOT/in/outside:other}"); err != nil {
-		t.Errorf("through a symlink that leaves the allowed paths: %v", err)
-	}
 	for _, text := range []string{"${dir:ROOT/in:missing}", "${dir:ROOT/in/missing:a}", "${dir:ROOT/in:..data}",
 		"${dir:ROOT/in/line:a}", "${dir:rack}", "${dir:ROOT/inner:other}", "${dir:ROOT/in/../inner:other}",
-		"${dir:ROOT/in:../inner/other}"} {
+		"${dir:ROOT/in:../inner/other}", "${dir:ROOT/in/outside:other}", "${dir:ROOT/in:leak}"} {
 		if got, err := resolve("a", text); got != text || err != nil {
 			t.Errorf("%s: got %q, %v", text, got, err)
 		}
@@ -108,5 +108,53 @@ func TestDirectories(t *testing.T) {
 	}
 	if _, err := resolve("a", "${dir:ROOT/in:binary}"); err == nil {
 		t.Error("bytes that are no text were accepted")
+	}
+}
+
+func TestBrokerSettingsKeepNoPlaceholder(t *testing.T) {
+	for _, line := range []string{"a=${env:B}", "a=${vault:A}", "a=${topsecret}", "a=${env}", "a=${env:A} ${env:A",
+		`sasl.jaas.config=M required user_a="${vault:topsecret}";`, "a=${a${env:A}}", "a.rules=${env:B}"} {
+		_, err := ResolveAll(declared(t, line), testSystem)
+		key, _, _ := strings.Cut(line, "=")
+		if err == nil || !strings.Contains(err.Error(), "fill in "+key+":") || strings.Contains(err.Error(), "topsecret") {
+			t.Errorf("%s: got %v", line, err)
+		}
+	}
+	if _, err := ResolveAll(map[string]string{"password": "${env:A}"}, testSystem); err == nil {
+		t.Error("without any provider, the placeholder has become a password")
+	}
+	odd := System{LookupEnv: func(string) (string, bool) { return "a${env:B}", true }}
+	for text, want := range map[string]string{"${env:A}": "a${env:B}", "$a{b}$": "$a{b}$", "a${b": "a${b",
+		"RULE:(?<cn>.*)/${cn}/": "RULE:(?<cn>.*)/${cn}/"} {
+		if got, err := ResolveAll(declared(t, "a.rules="+text), odd); got["a.rules"] != want || err != nil {
+			t.Errorf("%s: got %q, %v", text, got["a.rules"], err)
+		}
+	}
+}
+
+func TestLinksStayInsideTheAllowedPaths(t *testing.T) {
+	root := t.TempDir()
+	for _, name := range []string{"mount/..2027/f", "other/f"} {
+		name = filepath.Join(root, name)
+		if os.MkdirAll(filepath.Dir(name), 0o755) != nil || os.WriteFile(name, []byte("a=b"), 0o600) != nil {
+			t.Fatal("cannot write", name)
+		}
+	}
+	for link, target := range map[string]string{"mount/..data": "..2027", "mount/f": "..data/f", "alias": "mount",
+		"mount/dir": "../other", "mount/file": root + "/other/f"} {
+		if err := os.Symlink(target, filepath.Join(root, link)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, c := range []struct {
+		allowed, path string
+		isRead        bool
+	}{{"mount", "mount/f", true}, {"mount/f", "mount/f", true}, {"alias", "alias/f", true},
+		{"mount", "mount/dir/f", false}, {"mount", "mount/file", false}, {"mount," + root + "/other", "mount/file", true}} {
+		got, err := ResolveAll(declared(t, "a=${file:"+root+"/"+c.path+":a}\n"+
+			Key+".file.param.allowed.paths="+root+"/"+c.allowed), LocalSystem())
+		if (got["a"] == "b") != c.isRead || (err == nil) != c.isRead {
+			t.Errorf("%+v: got %q, %v", c, got["a"], err)
+		}
 	}
 }

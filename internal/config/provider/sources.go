@@ -84,11 +84,15 @@ func directories(props map[string]string, allowKey string, system System) (sourc
 		if path == "" || strings.Contains(name, "/") {
 			return "", missingError("the placeholder needs a directory and a file, as in ${dir:/etc/secrets:password}")
 		}
-		path, err := admit(path)
+		dir, err := admit(path)
 		if err != nil {
 			return "", err
 		}
-		data, err := system.ReadFile(strings.TrimSuffix(path, "/") + "/" + name)
+		file, err := admit(strings.TrimSuffix(dir, "/") + "/" + name) // the file may be a link too
+		if err != nil {
+			return "", err
+		}
+		data, err := system.ReadFile(file)
 		switch {
 		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR), errors.Is(err, secretfile.ErrNotRegular):
 			return "", missingError(fmt.Sprintf("the directory %q has no file %q", path, name))
@@ -102,28 +106,42 @@ func directories(props map[string]string, allowKey string, system System) (sourc
 	}, nil
 }
 
-// allowedPaths returns a function that checks a path against the list in allowKey. The caller must read the cleaned
-// path that it returns, because ".." after a symlink could escape the allowed paths.
+// allowedPaths returns a function that checks a path against the list in allowKey. The caller must read the path that
+// it returns, which has no symbolic links and no "..".
 //
-// Unlike in Kafka 4.3.2, a symlink below an allowed path may point anywhere. A client cannot create one, and a broker
-// whose password is behind such a link must still start.
+// A link must lead to an allowed path. The links in a volume that Kubernetes mounts do, because they stay inside it.
 func allowedPaths(props map[string]string, allowKey string) (admit func(path string) (string, error), err error) {
 	if props[allowKey] == "" {
 		return func(path string) (string, error) { return path, nil }, nil
 	}
-	var prefixes []string
+	var allowed []string
 	for path := range strings.SplitSeq(strings.TrimRight(props[allowKey], ","), ",") {
 		if path = filepath.Clean(strings.TrimSpace(path)); !filepath.IsAbs(path) {
 			return nil, fmt.Errorf("%s: Path %s is not absolute", allowKey, path)
 		}
-		prefixes = append(prefixes, strings.TrimSuffix(path, "/")+"/")
+		allowed = append(allowed, path)
+		if target, err := filepath.EvalSymlinks(path); err == nil {
+			allowed = append(allowed, target)
+		}
+	}
+	isAllowed := func(path string) bool {
+		return slices.ContainsFunc(allowed, func(dir string) bool {
+			return strings.HasPrefix(path+"/", strings.TrimSuffix(dir, "/")+"/")
+		})
 	}
 	return func(path string) (string, error) {
-		path = filepath.Clean(path)
-		if !slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(path+"/", prefix) }) {
+		if path = filepath.Clean(path); !isAllowed(path) {
 			return "", missingError(fmt.Sprintf("%s does not allow the file or directory %q", allowKey, path))
 		}
-		return path, nil
+		target, err := filepath.EvalSymlinks(path)
+		if err != nil {
+			return path, nil //nolint:nilerr // reading the path fails for the same reason
+		}
+		if !isAllowed(target) {
+			return "", missingError(fmt.Sprintf("a symbolic link leads from %q out of %s: add its target to that list",
+				path, allowKey))
+		}
+		return target, nil
 	}, nil
 }
 

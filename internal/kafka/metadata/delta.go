@@ -21,6 +21,8 @@ type Delta struct {
 	features bool
 	security bool // ACLs, SCRAM credentials, delegation tokens
 	quotas   bool
+
+	removedScram []scramKey // includes the credentials that were created again
 }
 
 // NewDelta returns a Delta that changes nothing yet.
@@ -136,6 +138,12 @@ func (d *Delta) FeaturesChanged() bool { return d.features }
 // token was touched.
 func (d *Delta) SecurityChanged() bool { return d.security }
 
+// RemovedScramCredential reports whether a record has removed a credential, even if a later one has created it again.
+// The delta of a snapshot has no records.
+func (d *Delta) RemovedScramCredential(user string, mechanism int8) bool {
+	return slices.Contains(d.removedScram, scramKey{mechanism, user})
+}
+
 // QuotasChanged reports whether a client quota was touched.
 func (d *Delta) QuotasChanged() bool { return d.quotas }
 
@@ -198,4 +206,5 @@ func (d *Delta) merge(child *Delta) {
 	d.features = d.features || child.features
 	d.security = d.security || child.security
 	d.quotas = d.quotas || child.quotas
+	d.removedScram = append(d.removedScram, child.removedScram...)
 }

@@ -99,6 +99,7 @@ func (d *Delta) replaySecurity(body Body) error {
 		d.next.scram = ordered.Set(d.next.scram, scramKey{r.Mechanism, r.Name}, r)
 	case *RemoveUserScramCredentialRecord:
 		d.security = true
+		d.removedScram = append(d.removedScram, scramKey{r.Mechanism, r.Name})
 		d.next.scram = ordered.Delete(d.next.scram, scramKey{r.Mechanism, r.Name})
 	case *DelegationTokenRecord:
 		d.security = true

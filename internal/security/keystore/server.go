@@ -62,8 +62,8 @@ func (s *Server) configureClientAuth() error {
 	case err != nil:
 		return err
 	case s.trust == nil && asks:
-		s.warn("there is no truststore, so client certificates of every public CA are accepted: set %s",
-			trustStoreLocation)
+		return fmt.Errorf("%s is set without a truststore, so the client certificates of every public CA would be "+
+			"accepted: set %s to a file with your clients' CAs", clientAuth, trustStoreLocation)
 	}
 	s.config.ClientCAs = s.trust.acceptedCAs()
 	s.config.VerifyConnection = s.verifyClient

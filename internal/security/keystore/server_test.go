@@ -35,7 +35,7 @@ func TestListenerSettings(t *testing.T) {
 		"ssl.keystore.location holds a private key":               {keyStoreLocation, pasted},
 		"ssl.truststore.location holds a private key":             {trustStoreLocation, pasted},
 		"use required":                                            {clientAuth, "true"},
-		"[there is no truststore": {clientAuth, "requested",
+		"set without a truststore": {clientAuth, "requested",
 			trustStoreLocation, "", trustStorePassword, ""},
 		"[the truststore is unusable":   {trustStoreLocation, noTrust},
 		"error: Failed to load SSL key": {trustStoreLocation, noTrust, clientAuth, "required"},

@@ -14,7 +14,7 @@ type SignedValidator struct {
 	// Keys returns the current keys without waiting for the network. id is the token's key id, or "".
 	Keys                     func(id string) Keys
 	Issuer                   string   // empty to accept any issuer
-	Audiences                []string // if empty, tokens must not have an audience (RFC 7519, 4.1.3)
+	Audiences                []string // empty to accept any audience
 	SubjectClaim, ScopeClaim string
 	Skew                     time.Duration
 }
@@ -39,7 +39,6 @@ func (s SignedValidator) Validate(token string, now time.Time) (Identity, error)
 func (s SignedValidator) checkClaims(d unverifiedToken, subject string, now time.Time) error {
 	audiences := d.claims.texts("aud")
 	expected := func(audience string) bool { return slices.Contains(s.Audiences, audience) }
-	needsAudience := len(s.Audiences) > 0 || d.claims["aud"] != nil
 	switch {
 	case subject == "":
 		return fmt.Errorf("the token has no %s claim", s.SubjectClaim)
@@ -49,7 +48,7 @@ func (s SignedValidator) checkClaims(d unverifiedToken, subject string, now time
 		return errors.New("the token has no iat claim")
 	case s.Issuer != "" && d.claims.text("iss") != s.Issuer:
 		return errors.New("the token is not from sasl.oauthbearer.expected.issuer")
-	case needsAudience && !slices.ContainsFunc(audiences, expected):
+	case len(s.Audiences) > 0 && !slices.ContainsFunc(audiences, expected):
 		return fmt.Errorf("the token's audience %.128q is not in sasl.oauthbearer.expected.audience", audiences)
 	case !distinct(d.claims.texts(s.ScopeClaim)):
 		return fmt.Errorf("the token's %s claim has an empty or repeated value", s.ScopeClaim)

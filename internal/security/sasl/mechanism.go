@@ -30,7 +30,7 @@ type Step struct {
 	// client claims, if there is one.
 	User    string
 	Expires time.Time // when the credential expires; zero if it does not
-	Token   bool      // the credential is a delegation token
+	TokenID string    // "" unless the credential is a delegation token
 	// Rejected is set if Response announces a rejection. The next step returns it as its error.
 	Rejected error
 }

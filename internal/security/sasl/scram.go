@@ -152,7 +152,11 @@ func (x *scramExchange) finish(message string, now time.Time) (Step, error) {
 		return Step{}, err
 	}
 	response := base64.StdEncoding.AppendEncode([]byte("v="), x.scram.sign(c.ServerKey, transcript))
-	return Step{Response: response, Done: true, User: c.User, Expires: c.Expires, Token: x.first.token}, nil
+	step := Step{Response: response, Done: true, User: c.User, Expires: c.Expires}
+	if x.first.token {
+		step.TokenID = x.first.name
+	}
+	return step, nil
 }
 
 // verify recovers the client's key from its proof and compares the key's hash with the stored one.

@@ -95,7 +95,8 @@ func TestScramOutcomes(t *testing.T) {
 		if err != nil {
 			got = err.Error()
 		}
-		if !strings.Contains(got, c.want) || step.Token != (got == "as owner") || step.Token == step.Expires.IsZero() {
+		isToken := step.TokenID != ""
+		if !strings.Contains(got, c.want) || isToken != (got == "as owner") || isToken == step.Expires.IsZero() {
 			t.Errorf("%+v: got %+v, %v", c, step, err)
 		}
 	}

@@ -51,7 +51,7 @@ var ErrExpired = errors.New("the client did not re-authenticate before its sessi
 type Login struct {
 	Mechanism string
 	User      string // proven only if the attempt was accepted
-	Token     bool   // the credential is a delegation token
+	TokenID   string // "" unless the credential is a delegation token
 }
 
 type state uint8
@@ -216,7 +216,7 @@ func (s *Session) authenticate(frame []byte, now time.Time) Decision {
 func (s *Session) step(message []byte, now time.Time) Decision {
 	step, err := s.exchange.Step(message, now)
 	s.attempt.User = cmp.Or(step.User, s.attempt.User)
-	s.attempt.Token = step.Token
+	s.attempt.TokenID = step.TokenID
 	switch {
 	case err != nil:
 		return Decision{Action: Reject, Err: err}

@@ -6,6 +6,7 @@ import (
 
 	"tidemark/internal/cluster/metadata/controller"
 	"tidemark/internal/cluster/metadata/quorum"
+	"tidemark/internal/kafka"
 	"tidemark/internal/security/auth"
 )
 
@@ -18,6 +19,9 @@ func (a *API) alterUserScramCredentials(c *call, request *kmsg.AlterUserSCRAMCre
 	err := error(kerr.ClusterAuthorizationFailed)
 	var result controller.AlterScramResult
 	if a.allowed(c, auth.Alter, auth.Cluster) {
+		err = a.checkKeepsOwnUser(alter)
+	}
+	if err == nil {
 		result, err = quorum.Ask[controller.AlterScramResult](c.ctx, a.Metadata, alter, c.caller.Principal)
 	}
 	if err != nil {
@@ -31,6 +35,18 @@ func (a *API) alterUserScramCredentials(c *call, request *kmsg.AlterUserSCRAMCre
 		response.Results = append(response.Results, out)
 	}
 	return response
+}
+
+// checkKeepsOwnUser rejects the deletion of the credential with which this controller authenticates. The deletion would
+// close the connections between the controllers, and without a quorum nobody could create the user again.
+func (a *API) checkKeepsOwnUser(alter controller.AlterUserScramCredentials) error {
+	for _, x := range alter.Deletions {
+		if a.IsOwnUser != nil && a.IsOwnUser(x.User, x.Mechanism) {
+			return kafka.Reject(kerr.InvalidRequest, "The controllers authenticate to each other as the user "+x.User+
+				". Change their sasl.jaas.config to another user and restart them before you delete it.")
+		}
+	}
+	return nil
 }
 
 func scramChanges(request *kmsg.AlterUserSCRAMCredentialsRequest) controller.AlterUserScramCredentials {

@@ -120,7 +120,21 @@ func (a *API) checkAlteration(c *call, x *configAlteration, replaceAll bool) err
 			return kerr.UnknownServerError // Kafka's controller throws on an unknown operation
 		}
 	}
+	if x.resource.Type == metadata.ResourceBroker && a.bypassesBrokers(c) {
+		return a.checkUnseenByBroker(x)
+	}
 	return nil
+}
+
+// checkUnseenByBroker checks a change of another node's configs, which that node has had no chance to reject.
+func (a *API) checkUnseenByBroker(x *configAlteration) error {
+	values := map[string]string{}
+	for _, op := range x.ops {
+		if op.Op != controller.OpDelete && op.Value != nil {
+			values[op.Key] = *op.Value
+		}
+	}
+	return config.CheckNoRestart(values, a.Metadata.Image().Config(x.resource).Map())
 }
 
 func (a *API) checkBrokerAlteration(c *call, x *configAlteration, replaceAll bool) error {

@@ -96,6 +96,9 @@ type Options struct {
 	FetchSessionBytes int64
 	// MemoryLimit is the process memory limit, or nil if there is none.
 	MemoryLimit *memlimit.Limit
+
+	// IsOwnUser, if set, reports whether this controller authenticates to the others with a SCRAM credential.
+	IsOwnUser func(user string, mechanism int8) bool
 }
 
 // Metrics holds the callbacks that record metrics. Nil fields are skipped.

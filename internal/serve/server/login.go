@@ -30,6 +30,9 @@ const loginBudgetBytes = 4 << 20
 // both.
 func (c *conn) secure() (CloseReason, error) {
 	l := c.listener
+	if err := c.revoked(); err != nil {
+		return AccessRevoked, err
+	}
 	if l.TLS == nil && l.SASL == nil {
 		return 0, nil
 	}
@@ -70,6 +73,10 @@ func (c *conn) endLogin() {
 
 // handleSASL passes a frame to the SASL session and acts on the result.
 func (c *conn) handleSASL(buf *buffer) (CloseReason, error) {
+	if err := c.revocation.Load(); err != nil {
+		buf.free()
+		return AccessRevoked, *err
+	}
 	v := c.verdictOn(buf.b)
 	if v.Action == sasl.Handle {
 		return c.handle(buf)
@@ -90,7 +97,12 @@ func (c *conn) handleSASL(buf *buffer) (CloseReason, error) {
 		return c.send(v.Response)
 	case sasl.Accept:
 		login := c.session.Login()
-		c.info.SetPrincipal(protocol.Principal{Type: "User", Name: login.User}, login.Token)
+		c.login.Store(&login) // before the check, so that either the check or CloseRevoked sees a revocation
+		if err := c.revoked(); err != nil {
+			c.reportAuthFailure(err)
+			return LoginFailed, err
+		}
+		c.info.SetPrincipal(protocol.Principal{Type: "User", Name: login.User}, login.TokenID != "")
 		c.listener.SASL.Report(&c.info, login, nil)
 		c.endLogin()
 		return c.send(v.Response)

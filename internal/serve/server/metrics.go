@@ -65,6 +65,7 @@ const (
 	LoginTimeout                          // the TLS handshake and authentication took too long
 	LoginFailed                           // authentication failed
 	SessionExpired                        // the client did not authenticate again in time
+	AccessRevoked                         // the credential or the listener was removed
 	reasons                               // the number of reasons
 )
 
@@ -72,7 +73,7 @@ var reasonNames = [reasons]string{
 	"client closed", "idle timeout", "server closed", "too many connections", "truncated frame", "stalled frame",
 	"oversized frame", "bad frame", "unsupported version", "not authenticated", "closed by handler", "handler panicked",
 	"short file", "write timeout", "write failed", "read failed", "handshake failed", "login timeout", "login failed",
-	"session expired",
+	"session expired", "access revoked",
 }
 
 // String returns the reason in words.

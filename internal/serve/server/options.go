@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/base/network"
 	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/quota"
+	"tidemark/internal/security/sasl"
 )
 
 // Listener is one named address to accept connections on.
@@ -26,6 +27,9 @@ type Listener struct {
 	TLS Handshake
 	// SASL, if set, requires clients to authenticate.
 	SASL *SASLOptions
+	// Revoked, if set, returns why a client may no longer be served, or nil. It is called with a zero login for a new
+	// connection, after each authentication, and by [Server.CloseRevoked].
+	Revoked func(sasl.Login) error
 	// ReportIPv4 is set for the socket on ::1 that accompanies one on 127.0.0.1. Its connections count as those of
 	// 127.0.0.1, so that the ACLs, quotas and limits for that address apply to them.
 	ReportIPv4 bool

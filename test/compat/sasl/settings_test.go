@@ -2,6 +2,7 @@ package sasl
 
 import (
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 
@@ -33,6 +34,11 @@ func TestMistakesEndTheStart(t *testing.T) {
 		{plainKey + "=" + plainModule + `user_a="topsecret"`, "not terminated by semi-colon\nwrite " + plainKey},
 		{plainKey + `=com.example.Ldap required a="topsecret";`, `login module "com.example.Ldap" is not supported`},
 		{plainKey + "=\ntidemark.jaas.file=missing.conf", "JAAS file missing.conf: "},
+		{plainKey + "=" + plainModule + `user_a="${env:topsecret}";`, plainKey + ": no provider in config.providers"},
+		{"super.users=User:${ADMIN}", "super.users: no provider in config.providers"},
+		{plainKey + "=\ntidemark.jaas.file=" + certs.File(t, []byte("KafkaServer {"+plainModule+`user_a="${{topsecret}}";};`)),
+			`"user_a" has a placeholder`},
+		{"listener.name.SASL.ssl.client.auth=required", "the listener does not use TLS"},
 		{"sasl.enabled.mechanisms=", "set sasl.enabled.mechanisms, whose default is GSSAPI"},
 		{"sasl.enabled.mechanisms=plain", `sasl.enabled.mechanisms: "plain" is not supported`},
 		{"listener.name.long.plain.connections.max.reauth.ms=1h", "Invalid value 1h for configuration"},
@@ -70,29 +76,62 @@ func TestSourcesOfJAAS(t *testing.T) {
 	}
 }
 
-func TestDynamicChangesApplyAtTheNextStart(t *testing.T) {
+func TestDynamicChangesThatNeedARestartAreRejected(t *testing.T) {
 	options := broker.Options{Properties: map[string]string{"log.dirs": t.TempDir()}}
 	n := start(t, options)
 	admin := kadm.NewClient(n.client(t, "PLAINTEXT"))
-	for _, c := range []struct{ key, value, refusal string }{
-		{plainKey, plainModule + `user_dave="topsecret4"`, "not terminated"},
-		{"sasl.enabled.mechanisms", "GSSAPI", "Could not find a 'KafkaServer'"},
-		{"listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SASL:SSL,LONG:SSL,SHORT:SSL", "the next startup would fail"},
-		{plainKey, plainModule + `user_dave="topsecret4";`, ""},
+	for key, value := range map[string]string{
+		plainKey:                         plainModule + `user_dave="topsecret4";`,
+		"sasl.enabled.mechanisms":        "PLAIN",
+		"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SASL:SSL,LONG:SSL,SHORT:SSL",
+		"listeners":                      "PLAINTEXT://" + n.Addr,
 	} {
-		r, err := admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: c.key, Value: &c.value}}, 1)
-		must.Succeed(t, err)
-		if (r[0].Err == nil) != (c.refusal == "") || !strings.Contains(r[0].ErrMessage, c.refusal) {
-			t.Errorf("%s: %v: %s", c.key, r[0].Err, r[0].ErrMessage)
+		changes := []kadm.AlterConfig{{Name: key, Value: &value}}
+		for _, r := range slices.Concat(must.Value(admin.AlterBrokerConfigs(t.Context(), changes, 1)),
+			must.Value(admin.AlterBrokerConfigsState(t.Context(), changes, 1))) {
+			if r.Err == nil || !strings.HasPrefix(r.ErrMessage, key+" cannot be changed while the broker runs") {
+				t.Errorf("%s: %v: %s", key, r.Err, r.ErrMessage)
+			}
 		}
 	}
 	n.Stop(t)
-	if !strings.Contains(n.Log(), "takes effect after a restart") {
-		t.Error("the log does not say that the old passwords still work")
+	if n = start(t, options); !n.admits(t, "PLAIN", "alice", "topsecret1") || n.admits(t, "PLAIN", "dave", "topsecret4") {
+		t.Error("a rejected JAAS config applies after a restart")
 	}
-	if n = start(t, options); n.admits(t, "PLAIN", "alice", "topsecret1") || !n.admits(t, "PLAIN", "dave", "topsecret4") {
-		t.Error("the stored JAAS text does not replace that of the file")
+}
+
+func TestPlaceholderIsNoPasswordOfAnInitialUser(t *testing.T) {
+	_, err := tryStart(t, broker.Options{FirstUsers: map[string]string{"admin": "${topsecret}"}})
+	if err == nil || !strings.Contains(err.Error(), "initial user admin: no provider") {
+		t.Errorf("got %v", err)
 	}
+}
+
+func TestDeletingAUserClosesItsConnections(t *testing.T) {
+	n := start(t, broker.Options{FirstUsers: map[string]string{"alice": "topsecret1", "bob": "topsecret1"}})
+	conns := map[string]*conn{}
+	for _, login := range []string{"alice SCRAM-SHA-256", "alice SCRAM-SHA-512", "alice PLAIN", "bob SCRAM-SHA-256"} {
+		user, mechanism, _ := strings.Cut(login, " ")
+		conns[login] = dial(t, n.addresses["SASL"])
+		conns[login].handshake(1, mechanism)
+		conns[login].logIn(user, "topsecret1")
+	}
+	expect := func(when string, wantClosed ...string) {
+		t.Helper()
+		for login, c := range conns {
+			if got := c.run("ask ListGroups 0") == closed; got != slices.Contains(wantClosed, login) {
+				t.Errorf("%s, the connection of %s is closed: %v", when, login, got)
+			}
+		}
+	}
+	n.setUser(t, "alice", "topsecret2")
+	expect("after a change of the password")
+	admin := kadm.NewClient(n.client(t, "PLAINTEXT"))
+	must.Value(admin.AlterUserSCRAMs(t.Context(), []kadm.DeleteSCRAM{{User: "alice", Mechanism: kadm.ScramSha256}}, nil))
+	expect("after the deletion of one mechanism", "alice SCRAM-SHA-256")
+	n.setUser(t, "bob", "")
+	n.setUser(t, "bob", "topsecret1")
+	expect("after a user is deleted and created again", "alice SCRAM-SHA-256", "bob SCRAM-SHA-256")
 }
 
 func TestUsersAcrossRestarts(t *testing.T) {
@@ -130,11 +169,10 @@ func (n *server) saltOf(t *testing.T, user string) string {
 
 // Kafka ignores these mistakes too, but each one leaves a listener less protected than it seems.
 func TestSettingsWithoutEffectAreNamed(t *testing.T) {
-	props := properties(`listener.name.SASL.ssl.client.auth=required
+	props := properties(`listener.name.SASL.ssl.client.auth=requested
 listener.name.other.connections.max.reauth.ms=1
 listener.name.sasl.PLAIN.connections.max.reauth.ms=1
-listener.name.sasl.oauth.sasl.oauthbearer.expected.issuer=a
-delegation.token.secret.key=${env:topsecret}`)
+listener.name.sasl.oauth.sasl.oauthbearer.expected.issuer=a`)
 	log := start(t, broker.Options{Properties: props, LogLevel: slog.LevelWarn}).Log()
 	for key := range props {
 		if strings.Count(log, " key="+key+"\n") != 1 || strings.Count(log, " key=") != len(props) {

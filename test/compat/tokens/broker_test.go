@@ -57,7 +57,8 @@ func newSetup(t *testing.T) *setup {
 		"scram-sha-512.sasl.jaas.config="+security+"scram.ScramLoginModule required;")
 	su.set("listener.name.file.oauthbearer.sasl.", "jaas.config="+bearer+"LoginModule required;",
 		"server.callback.handler.class="+bearer+"ValidatorCallbackHandler",
-		"oauthbearer.jwks.endpoint.url=file:"+su.keyFile, "oauthbearer.sub.claim.name=email")
+		"oauthbearer.jwks.endpoint.url=file:"+su.keyFile, "oauthbearer.sub.claim.name=email",
+		"oauthbearer.allow.unverified.issuer=true", "oauthbearer.allow.unverified.audience=true")
 	su.set("listener.name.unsigned.oauthbearer.sasl.", "jaas.config="+bearer+"LoginModule required "+
 		"unsecuredLoginStringClaim_sub=broker unsecuredValidatorRequiredScope=read;")
 	return su

@@ -1,14 +1,15 @@
 package tokens
 
 import (
-	"os"
+	"errors"
+	"io"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/test/harness/certs"
-	"tidemark/test/harness/kdc"
+	"tidemark/test/harness/must"
 )
 
 // alter sets configs of the broker, one in each line, and returns the text of a rejection.
@@ -25,35 +26,60 @@ func (c conn) alter(lines string) string {
 	return ""
 }
 
-func TestDynamicChangesCannotFailTheNextStart(t *testing.T) {
-	su, dir, ca := newSetup(t), t.TempDir(), certs.NewCA(t)
-	su.system = map[string]string{"java.security.krb5.conf": os.DevNull}
-	su.set("", "tidemark.oauth.unsecured=false", "listener.name.unsigned.tidemark.oauth.unsecured=true")
-	s := su.tidemark(t, dir)
-	const own, protocols = "listener.name.file.", "listener.security.protocol.map"
-	const kerberos = own + "sasl.enabled.mechanisms=GSSAPI\n" + own + "gssapi.sasl.jaas.config="
-	const provider = "\nconfig.providers=f\nconfig.providers.f.class=" +
-		"org.apache.kafka.common.config.provider.FileConfigProvider"
-	secret := "${f:" + certs.File(t, []byte("key=topsecret")) + ":key}"
-	encrypt := protocols + "=" + strings.Replace(s.Settings[protocols], "FILE:SASL_PLAINTEXT", "FILE:SASL_SSL", 1) + "\n" +
-		own + "ssl.keystore.location=" + certs.File(t, ca.Issue(t, "broker").KeyStore(t, certs.PEM))
-	for _, c := range [][2]string{
-		{own + "oauthbearer.sasl.server.callback.handler.class=", "any client could authenticate"},
-		{own + "tidemark.oauth.unsecured=true", "only in server.properties"},
-		{own + "oauthbearer.sasl.oauthbearer.jwks.endpoint.url=" + su.issuer.JWKSURL, "only in server.properties"},
-		{kerberos + kdc.JAAS(kdc.Service, su.keyFile), "not a keytab"},
-		{kerberos + secret + " required;" + provider, "may quote a value"},
-		{encrypt, ""},
-		{own + "ssl.keystore.location=" + su.keyFile, "the next startup would fail"},
-		{"listener.name.login.oauthbearer.sasl.oauthbearer.expected.audience=other", ""},
+func TestOAuthCannotChangeDynamically(t *testing.T) {
+	su := newSetup(t)
+	s := su.tidemark(t, t.TempDir())
+	const own = "listener.name.file."
+	for _, line := range []string{
+		own + "oauthbearer.sasl.server.callback.handler.class=",
+		own + "tidemark.oauth.unsecured=false",
+		own + "oauthbearer.sasl.oauthbearer.jwks.endpoint.url=" + su.issuer.JWKSURL,
+		own + "oauthbearer.sasl.oauthbearer.expected.audience=other",
+		own + "sasl.oauthbearer.allow.unverified.issuer=true",
 	} {
-		got := dial(t, s.addr["PLAINTEXT"]).alter(c[0])
-		if (got == "") != (c[1] == "") || !strings.Contains(got, c[1]) || strings.Contains(got, "topsecret") {
-			t.Errorf("%s:\n got %q\nwant %q", c[0], got, c[1])
+		if got := dial(t, s.addr["PLAINTEXT"]).alter(line); !strings.Contains(got, "cannot be changed while") {
+			t.Errorf("%s: got %q", line, got)
 		}
 	}
-	s.Stop(t)
-	if accepted(t, su.tidemark(t, dir).addr["LOGIN"], bearer(su.issuer.Token("alice"))) {
-		t.Error("the stored audience does not apply")
+}
+
+func TestOAuthNeedsAnIssuerAndAnAudience(t *testing.T) {
+	for _, claim := range []string{"issuer", "audience"} {
+		su := newSetup(t)
+		delete(su.settings, "listener.name.login.oauthbearer.sasl.oauthbearer.expected."+claim)
+		_, err := su.tryTidemark(t, t.TempDir())
+		want := "set sasl.oauthbearer.expected." + claim + ", or to accept such tokens, " +
+			"sasl.oauthbearer.allow.unverified." + claim + "=true"
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("without the %s: %v", claim, err)
+		}
+		su.set("", "sasl.oauthbearer.allow.unverified."+claim+"=true")
+		su.tidemark(t, t.TempDir())
+	}
+}
+
+func TestDeletingAUserRemovesItsTokens(t *testing.T) {
+	s := newScript(t, newSetup(t).tidemark(t, t.TempDir()))
+	admin := kadm.NewClient(s.server.Client(t))
+	mechanisms := []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512}
+	for _, m := range mechanisms {
+		must.Value(admin.AlterUserSCRAMs(t.Context(), nil,
+			[]kadm.UpsertSCRAM{{User: "alice", Mechanism: m, Iterations: 4096, Password: "pw"}}))
+	}
+	alices := credentials(s.create("alice", "alice", hourMs)).AsSha256Mechanism()
+	bobs := credentials(s.create("bob", "bob", hourMs)).AsSha256Mechanism()
+	open := dial(t, s.server.addr["LOGIN"])
+	open.login(alices)
+	for i, m := range mechanisms {
+		if !accepted(t, s.server.addr["LOGIN"], alices) {
+			t.Fatalf("the token is rejected after %d deletions", i)
+		}
+		must.Value(admin.AlterUserSCRAMs(t.Context(), []kadm.DeleteSCRAM{{User: "alice", Mechanism: m}}, nil))
+	}
+	if _, err := open.ReadFrame(); !errors.Is(err, io.EOF) {
+		t.Errorf("the connection of the token is not closed: %v", err)
+	}
+	if accepted(t, s.server.addr["LOGIN"], alices) || !accepted(t, s.server.addr["LOGIN"], bobs) {
+		t.Error("only the deleted user's token must be removed")
 	}
 }

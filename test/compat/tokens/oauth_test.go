@@ -117,7 +117,14 @@ func TestOAuth(t *testing.T) {
 	// On another scheme than Bearer, Kafka hangs up without a response.
 	const refused = "Basic abc||: 58 Authentication failed during authentication due to invalid credentials with SASL " +
 		"mechanism OAUTHBEARER"
-	compare(t, "oauth.txt", strings.Replace(su.oauthTranscript(t, s), refused, "Basic abc||: closed", 1))
+	// Kafka 4.3.2 lacks allow.unverified.audience, and without an expected audience rejects a token that has one.
+	const anyAudience = `FILE, aud: accepted, session of 1 h, as "a@b"`
+	transcript := su.oauthTranscript(t, s)
+	if !strings.Contains(transcript, anyAudience) {
+		t.Error("allow.unverified.audience has no effect")
+	}
+	compare(t, "oauth.txt", strings.NewReplacer(refused, "Basic abc||: closed",
+		anyAudience, `FILE, aud: 58 {"status":"invalid_token"}`).Replace(transcript))
 	if log := s.Log(); !strings.Contains(log, "hasty") || strings.Contains(log, "eyJhbGc") {
 		t.Errorf("the log must name the subject of a refused token, and hold no token:\n%s", log)
 	}

@@ -82,6 +82,9 @@ func (s *startConfig) validate() error {
 	for _, key := range node.KeysWithoutEffect() {
 		s.ignore(key, "it configures a feature that is not supported")
 	}
+	if _, err := provider.ResolveAll(s.properties, provider.LocalSystem()); err != nil {
+		return s.nameVariables(err)
+	}
 	b := node.Broker()
 	s.nodeID = b.NodeID
 	s.controllerAddresses = nil

@@ -66,6 +66,7 @@ func (c AlterUserScramCredentials) decide(d *decider) (any, error) {
 	for _, user := range s.users {
 		if body, ok := s.records[user]; ok {
 			d.add(0, body)
+			s.removeTokens(body)
 			res.Users = append(res.Users, AlteredScram{User: user})
 		}
 	}
@@ -116,6 +117,25 @@ func (s *scramChanges) deletion(x ScramDeletion) (metadata.Body, *Error) {
 		return nil, reject(ErrResourceNotFound, "Attempt to delete a user credential that does not exist")
 	}
 	return &metadata.RemoveUserScramCredentialRecord{Name: x.User, Mechanism: x.Mechanism}, nil
+}
+
+// removeTokens removes the delegation tokens of a user whose last credential a record deletes. Kafka keeps them, so
+// that the user can still authenticate.
+func (s *scramChanges) removeTokens(body metadata.Body) {
+	r, isDeletion := body.(*metadata.RemoveUserScramCredentialRecord)
+	if !isDeletion {
+		return
+	}
+	for _, mechanism := range []int8{ScramSHA256, ScramSHA512} {
+		if mechanism != r.Mechanism && s.Image.ScramCredential(r.Name, mechanism) != nil {
+			return
+		}
+	}
+	for token := range s.Image.DelegationTokens() {
+		if token.Owner == "User:"+r.Name {
+			s.add(0, &metadata.RemoveDelegationTokenRecord{TokenID: token.TokenID})
+		}
+	}
 }
 
 func upsertion(x ScramUpsertion) (metadata.Body, *Error) {
