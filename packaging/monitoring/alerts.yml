@@ -354,6 +354,13 @@ groups:
         annotations:
           summary: "A certificate of listener {{ $labels.listener }} expires in {{ $value | humanizeDuration }}"
           description: "Replace the keystore. The broker reloads it within a minute, or logs why it cannot."
+      - alert: TidemarkCertificateRejected
+        expr: tidemark_certificate_reload_rejected > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Listener {{ $labels.listener }} cannot use its changed keystore or truststore, and keeps the previous ones"
+          description: "Correct the file before the node restarts, because a restart loads it. tidemark why and the log have the reason."
       - alert: TidemarkHandlerPanics
         expr: |
           increase(tidemark_handler_panics_total[15m]) > 0

@@ -5,6 +5,8 @@ import (
 	"crypto/x509"
 	"net"
 	"strings"
+
+	"tidemark/internal/security/keystore"
 )
 
 // CertificateMismatches returns the names in the certificate of each listener whose advertised host is not among them.
@@ -12,7 +14,7 @@ func (s *Set) CertificateMismatches() map[string]string {
 	all := map[string]string{}
 	for _, l := range s.clients {
 		if l.certificates != nil {
-			if names := l.certificates.mismatch(); names != "" {
+			if names := l.certificates.mismatch(l.Stores()); names != "" {
 				all[l.Name] = names
 			}
 		}
@@ -21,9 +23,9 @@ func (s *Set) CertificateMismatches() map[string]string {
 }
 
 // mismatch returns "" if a certificate is valid for the advertised host, and otherwise the names that are valid.
-func (l *tlsListener) mismatch() string {
+func (l *tlsListener) mismatch(stores *keystore.Server) string {
 	var names []string
-	for _, c := range l.current.Load().Leaves() {
+	for _, c := range stores.Leaves() {
 		valid := x509.Certificate{DNSNames: c.DNSNames, IPAddresses: c.IPAddresses}
 		if cn := c.Subject.CommonName; len(c.DNSNames) == 0 && cn != "" && net.ParseIP(cn) == nil {
 			valid.DNSNames = []string{cn} // Java and OpenSSL fall back to the common name
@@ -40,7 +42,7 @@ func (l *tlsListener) mismatch() string {
 }
 
 func (l *tlsListener) warnOfMismatch() {
-	if names := l.mismatch(); names != "" && l.advertisedHost != "" {
+	if names := l.mismatch(l.current.Load()); names != "" && l.advertisedHost != "" {
 		l.log.Warn("certificate is not valid for the advertised host, so clients that verify host names reject it: "+
 			"add the host to its subject alternative names, or change advertised.listeners",
 			"advertised", l.advertisedHost, "names", names)

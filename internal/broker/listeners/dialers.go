@@ -3,22 +3,17 @@ package listeners
 import (
 	"context"
 	"crypto/rand"
-	"crypto/tls"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sasl"
 
-	"tidemark/internal/base/locks"
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/config"
 	"tidemark/internal/java/textfile"
-	"tidemark/internal/security/keystore"
 	"tidemark/internal/security/login"
-	"tidemark/internal/security/secretfile"
 )
 
 const controllerMechanismKey = "sasl.mechanism.controller.protocol"
@@ -71,10 +66,7 @@ func (s *Set) dialerWithoutLogin(l config.Listener) (d *peer.Dialer, err error) 
 		Setups: new(peer.Setups)}
 	context.AfterFunc(s.opts.Scheduler.Context(), d.Setups.Close)
 	if l.UsesTLS() {
-		s.tls.useBetweenNodes(l.Name)
-		stores := &clientStores{opts: &s.opts, listener: l.Name}
-		d.TLS = stores.forHost
-		err = stores.load()
+		d.TLS, err = s.addClientStores(l.Name)
 	}
 	return d, err
 }
@@ -113,47 +105,4 @@ func (s *Set) LoginUser(listener, mechanism string) string {
 		}
 	}
 	return ""
-}
-
-// clientStores holds the certificates with which this node connects to one listener of other nodes.
-type clientStores struct {
-	opts     *Options
-	listener string
-
-	mu      locks.Mutex
-	current *keystore.Client
-	node    *config.Node // the configs of the last load
-	loaded  time.Time
-}
-
-func (s *clientStores) load() error {
-	s.node = s.opts.Config()
-	s.loaded = time.Now()
-	settings := keystore.Settings(s.node.OfListener(s.listener).Raw).WithSystemProperties(s.opts.SystemProperties)
-	next, err := keystore.NewClient(settings, secretfile.Read, time.Now)
-	if err != nil {
-		return err
-	}
-	if s.current == nil || !slices.Equal(s.current.Warnings(), next.Warnings()) {
-		for _, warning := range next.Warnings() {
-			s.opts.Log.Warn(warning, "connections_to", s.listener)
-		}
-	}
-	s.current = next
-	return nil
-}
-
-// forHost returns the TLS config for connecting to host. It reloads changed configs and files, so that a renewed
-// certificate needs no restart.
-func (s *clientStores) forHost(host string) *tls.Config {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.node != s.opts.Config() || time.Since(s.loaded) >= renewalInterval {
-		if err := s.load(); err != nil {
-			s.opts.Log.Error("cannot load the changed keystore or truststore, so connections to other nodes keep the "+
-				"previous ones",
-				"listener", s.listener, "error", err)
-		}
-	}
-	return s.current.ForHost(host)
 }

@@ -14,7 +14,7 @@
 // The files:
 //
 //   - ports.go, addresses.go: sockets, and advertised addresses
-//   - tls.go: keystores and their renewal
+//   - tls.go, client_stores.go, renewal.go: the keystores of listeners and dialers, and their renewal
 //   - logins.go, mechanisms.go, jaas.go: the SASL mechanisms of a listener; authentication metrics and audit logging
 //   - scram.go, oauth.go, kerberos.go: the settings and keys of one mechanism each
 //   - protections.go, changes.go: mistakes that end startup, and the access that a change of configs withdraws

@@ -49,6 +49,8 @@ type Metrics interface {
 	CountLogins(listener string) (accepted, rejected func())
 	// WatchCertificate is called once for each listener with TLS.
 	WatchCertificate(listener string, expires func() time.Time)
+	// WatchRenewals is called once, with [Set.RenewalFailures], if the node uses TLS.
+	WatchRenewals(failures func() map[string]string)
 	// SetOpenListeners sets the number of listeners that other machines can use without authentication.
 	SetOpenListeners(n int)
 }
@@ -86,6 +88,7 @@ func (s *Set) config() *config.Broker { return s.opts.Config().Broker() }
 // connections and before the partitions load, so that a mistake ends startup early.
 func (s *Set) LoadSecurity() error {
 	s.secured = s.opts.Config()
+	s.renewStores(time.Now()) // the dialer for the controllers was created before the dynamic configs were known
 	s.opts.WarnIfExposed(s.jaasFile())
 	s.warnOfUnusedClientAuth()
 	s.warnOfUnusedCredentials()

@@ -29,7 +29,8 @@ func (*testNode) CountLogins(string) (accepted, rejected func()) { return func()
 func (n *testNode) WatchCertificate(listener string, expires func() time.Time) {
 	n.expires[listener] = expires
 }
-func (n *testNode) SetOpenListeners(open int) { n.open = open }
+func (*testNode) WatchRenewals(func() map[string]string) {}
+func (n *testNode) SetOpenListeners(open int)            { n.open = open }
 
 // open opens the listeners of a single node. Its scheduler is stopped, so the test alone renews the stores.
 func open(t *testing.T, props map[string]string) *testNode {

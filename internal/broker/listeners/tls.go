@@ -3,12 +3,10 @@ package listeners
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -32,16 +30,14 @@ const (
 
 // tlsListeners holds the listeners that use TLS.
 type tlsListeners struct {
-	mu  locks.Mutex // guards the fields and serializes renewals; handshakes do not take it
-	all []*tlsListener
+	mu      locks.Mutex // guards the fields and serializes renewals; handshakes do not take it
+	all     []*tlsListener
+	dialers []*clientStores
 	// betweenNodes names the listeners through which this node connects to others. A single node has none.
 	betweenNodes []string
-}
-
-func (t *tlsListeners) useBetweenNodes(listener string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.betweenNodes = append(t.betweenNodes, listener)
+	// failures holds, by listener, why its changed stores are not in use, or "". It is replaced under mu, and read
+	// without it.
+	failures atomic.Pointer[map[string]string]
 }
 
 // tlsListener holds the certificates with which a listener accepts new connections.
@@ -50,7 +46,6 @@ type tlsListener struct {
 	log     *slog.Logger
 	audit   *auth.Audit
 	current atomic.Pointer[keystore.Server]
-	failure string    // why the last renewal failed, so that it is logged once
 	warned  time.Time // time of the last expiry warning
 
 	advertisedHost string // "" for the admin port
@@ -77,9 +72,8 @@ func (s *Set) addTLSListener(c config.Listener, advertisedHost string) (*tlsList
 	defer s.tls.mu.Unlock()
 	s.useStores(l, loaded)
 	l.warnOfExpiry(time.Now())
-	if s.tls.all = append(s.tls.all, l); len(s.tls.all) == 1 {
-		s.opts.Scheduler.Every(renewalInterval, renewalInterval, func() { s.renewStores(time.Now()) })
-	}
+	s.tls.all = append(s.tls.all, l)
+	s.watchStores(l.Name)
 	s.opts.Metrics.WatchCertificate(l.Name, func() time.Time { return l.current.Load().FirstToExpire().NotAfter })
 	return l, nil
 }
@@ -146,32 +140,8 @@ func (s *Set) useStores(l *tlsListener, loaded *keystore.Server) {
 	s.opts.WarnIfExposed(s.opts.Config().OfListener(l.Name).Text("ssl.keystore.location"))
 }
 
-// renewStores picks up changed configs and files. Open connections keep their certificates and principals.
-func (s *Set) renewStores(now time.Time) {
-	s.tls.mu.Lock()
-	defer s.tls.mu.Unlock()
-	for _, l := range s.tls.all {
-		current := l.current.Load()
-		logged := l.failure
-		next, err := current.Renew(s.tlsSettings(s.opts.Config(), l.Listener))
-		l.failure = ""
-		switch {
-		case err != nil:
-			if l.failure = err.Error(); l.failure != logged {
-				l.log.Error("cannot load the changed keystore or truststore, so the listener keeps the previous ones", "error", err)
-			}
-		case next != current:
-			s.useStores(l, next)
-			l.log.Info("reloaded the keystore and truststore", "expires", next.FirstToExpire().NotAfter)
-			if slices.Contains(s.tls.betweenNodes, l.Name) {
-				l.warnOfDistrust(current, next)
-			}
-		}
-		l.warnOfExpiry(now)
-	}
-}
-
-// warnOfDistrust does not reject the stores, because the files of all nodes may have been replaced at once.
+// warnOfDistrust does not reject stores that accept themselves, because the files of all nodes may have been replaced
+// at once.
 func (l *tlsListener) warnOfDistrust(previous, next *keystore.Server) {
 	if err := checkMutualTrust(previous, next); err != nil {
 		l.log.Warn("new connections between nodes may fail until all have the changed TLS settings", "error", err)
@@ -190,46 +160,6 @@ func (l *tlsListener) warnOfExpiry(now time.Time) {
 	}
 	l.log.Warn("certificate "+state+": replace the keystore, and the broker reloads it within a minute",
 		"subject", c.Subject.String(), "expires", c.NotAfter)
-}
-
-// CheckChange validates the keystores and truststores of a dynamic config change. It skips unaffected listeners, so
-// that a bad file does not block other changes.
-func (s *Set) CheckChange(next *config.Node, keys []string) error {
-	s.tls.mu.Lock()
-	all := s.tls.all
-	betweenNodes := s.tls.betweenNodes
-	s.tls.mu.Unlock()
-	for _, l := range all {
-		settings := s.tlsSettings(next, l.Listener)
-		prefix := next.OfListener(l.Name).OwnKey("ssl.")
-		named := slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(key, prefix) })
-		if !named && settings.Equal(s.tlsSettings(s.opts.Config(), l.Listener)) {
-			continue
-		}
-		renewed, err := l.current.Load().Renew(settings)
-		if err == nil && l.Name == s.config().InterBrokerListenerName && slices.Contains(betweenNodes, l.Name) {
-			err = checkMutualTrust(s.storesOfPeers(l), renewed)
-		}
-		if rejected, ok := errors.AsType[*keystore.Error](err); ok {
-			err = fmt.Errorf("%s: %w", rejected.Class, err)
-		}
-		if err != nil {
-			//nolint:staticcheck // Kafka's text
-			return fmt.Errorf("Validation of dynamic config update of SSLFactory failed: %w", err)
-		}
-	}
-	return nil
-}
-
-// storesOfPeers returns the stores that the other nodes are assumed to have. They include replaced files that are not
-// loaded yet, because the previous step of a CA rotation may have been seconds ago.
-func (s *Set) storesOfPeers(l *tlsListener) *keystore.Server {
-	current := l.current.Load()
-	onDisk, err := current.Renew(s.tlsSettings(s.opts.Config(), l.Listener))
-	if err != nil || onDisk != current && tryStores(onDisk, onDisk) != nil {
-		return current
-	}
-	return onDisk
 }
 
 // CertificateExpiries returns when the first certificate of each TLS listener for clients expires, in Unix

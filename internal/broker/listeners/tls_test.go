@@ -172,8 +172,9 @@ func TestBrokersMustTrustEachOtherAfterAChange(t *testing.T) {
 		}
 		replaceFile(t, props[c.key], c.data)
 		n.renewStores(time.Now())
-		n.logged("reloaded the keystore", 1)
-		if warned := strings.Contains(n.log.String(), "between nodes may fail"); warned != (c.want != "") {
+		// Only a config that names another file may give a client listener an untrusted certificate.
+		isKept := c.want != "" || c.interBroker != "SSL"
+		if (n.RenewalFailures()["SSL"] != "") != isKept || strings.Contains(n.log.String(), "reloaded the") == isKept {
 			t.Errorf("%s: the reload logs:\n%s", name, &n.log)
 		}
 	}

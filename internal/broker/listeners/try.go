@@ -77,12 +77,11 @@ func checkMutualTrust(current, next *keystore.Server) error {
 	if conclusive := next != current && tryStores(current, current) == nil; !conclusive {
 		return nil
 	}
-	const advice = "To change the CA, add it to every node's truststore, replace the keystores, and then remove the old CA"
 	if err := tryStores(current, next); err != nil {
-		return fmt.Errorf("nodes with the previous TLS settings could not connect to this node: %w. %s", err, advice)
+		return fmt.Errorf("nodes with the previous TLS settings could not connect to this node: %w. %s", err, caAdvice)
 	}
 	if err := tryStores(next, current); err != nil {
-		return fmt.Errorf("this node could not connect to nodes with the previous TLS settings: %w. %s", err, advice)
+		return fmt.Errorf("this node could not connect to nodes with the previous TLS settings: %w. %s", err, caAdvice)
 	}
 	return nil
 }

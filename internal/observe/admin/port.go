@@ -34,7 +34,7 @@ const (
 	scrapeTimeout = 3 * time.Second
 )
 
-// Options configure a [Port]. Only Address, ListenIPv6, TLS and TokenFile may be empty.
+// Options configure a [Port]. Only Address, ListenIPv6, TLS, TokenFile and RenewalFailures may be empty.
 type Options struct {
 	Address string // "" disables the port
 	// Listen opens the socket, and is needed only with an Address.
@@ -54,6 +54,10 @@ type Options struct {
 	// Protection describes how record access is restricted for Kafka clients, or returns "". If it is restricted, the web
 	// UI requires a token.
 	Protection func() string
+	// UsesACLs is set if the node has an authorizer. The names of topics, groups and users then require a token.
+	UsesACLs bool
+	// RenewalFailures returns, by listener, why a changed keystore or truststore is not in use, or "".
+	RenewalFailures func() map[string]string
 
 	Subject string // the node's display name in the web UI
 	Health  Health

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"maps"
 	"time"
 
 	"tidemark/internal/kafka/metadata"
@@ -40,6 +41,10 @@ func (p *Port) state(startedMs int64) survey.State {
 	h := p.o.Health
 	s := survey.State{StartedMs: startedMs, NotReadyReason: p.startupProblem(), Quorum: p.quorumStatus(),
 		Health: h.Verdict.Status()}
+	if p.o.RenewalFailures != nil {
+		s.RejectedStores = maps.Clone(p.o.RenewalFailures())
+		maps.DeleteFunc(s.RejectedStores, func(_, reason string) bool { return reason == "" })
+	}
 	if c := p.controller.Load(); c != nil && c.Incidents != nil {
 		s.ControllerIncidents = c.Incidents()
 	}

@@ -20,6 +20,8 @@ var (
 		"Operations that were not authorized. The audit log has the details.", "api")
 	certificateExpiry = ofSecurity.gauge("tidemark_certificate_expiry_seconds",
 		"Time until the first certificate in the chain of a listener expires; negative afterwards.", "listener")
+	reloadRejected = ofSecurity.gauge("tidemark_certificate_reload_rejected",
+		"1 while a listener keeps its previous keystore and truststore, because it cannot use the changed ones.", "listener")
 	aclCount = ofSecurity.gauge("tidemark_acls",
 		"ACLs in force, if there is an authorizer. Kafka: acls-total-count.")
 	throttledRequests = ofSecurity.counter("tidemark_throttled_requests_total",
@@ -56,6 +58,15 @@ func (m *Metrics) SetOpenListeners(n int) { m.security.openListeners.WithLabelVa
 // WatchCertificate adds the time that is left until the first certificate in the chain of a listener expires.
 func (m *Metrics) WatchCertificate(listener string, expires func() time.Time) {
 	m.watch(func(s *samples) { s.addInt(certificateExpiry, expires().Unix()-time.Now().Unix(), listener) })
+}
+
+// WatchRenewals adds whether the changed stores of each listener were rejected. failures returns the reason, or "".
+func (m *Metrics) WatchRenewals(failures func() map[string]string) {
+	m.watch(func(s *samples) {
+		for listener, reason := range failures() {
+			s.add(reloadRejected, oneIf(reason != ""), listener)
+		}
+	})
 }
 
 // WatchACLs adds the number of ACLs in force.

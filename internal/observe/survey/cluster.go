@@ -94,6 +94,8 @@ type State struct {
 	Incidents           []incident.Incident `json:"Incidents"`
 	// ControllerIncidents are those of the controller listeners.
 	ControllerIncidents []incident.Incident `json:"ControllerIncidents,omitempty"`
+	// RejectedStores holds, by listener, why the node does not use a changed keystore or truststore.
+	RejectedStores map[string]string `json:"RejectedStores,omitempty"`
 	// GroupsMissing says why the node's coordinator has not listed all its groups, or is "".
 	GroupsMissing string `json:"GroupsMissing"`
 	// Unusable holds up to maxUnusable replicas whose logs the broker cannot use. Only their names and Offline are set.

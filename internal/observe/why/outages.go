@@ -44,6 +44,8 @@ var outages = []cause{
 		[]rule{eachEndpoint(sharedAddress), eachEndpoint(inconsistentListener), eachEndpoint(portOfOtherListener),
 			eachEndpoint(advertisedController), misdirectedRequests, unreachedBrokers, eachNode(advertisedAddress)}},
 	{"expired-certificate", "Certificate has expired", Cluster, quick, []rule{eachEndpoint(expiredCertificate)}},
+	{"rejected-certificate", "Changed keystore or truststore is not in use", Cluster, quick,
+		[]rule{eachNode(rejectedStores)}},
 	{"certificate-name", "Certificate lacks the advertised host", Cluster, quick, []rule{eachEndpoint(certificateName)}},
 	{"single-replica", "Topics have only one replica", Cluster, quick, []rule{acrossTopics(singleReplicas)}},
 	{"min-isr-above-replicas", "Minimum ISR exceeds the replication factor", Cluster, quick,

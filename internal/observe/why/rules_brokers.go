@@ -2,6 +2,7 @@ package why
 
 import (
 	"cmp"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"slices"
@@ -95,6 +96,11 @@ func (n *node) addresses() string {
 // process.
 func (n *node) refusesConnections() bool { return errors.Is(n.Err, syscall.ECONNREFUSED) }
 
+func (n *node) hasRejectedCertificate() bool {
+	_, rejected := errors.AsType[*tls.CertificateVerificationError](n.Err)
+	return rejected
+}
+
 // mayBeAlive reports whether an unresponsive broker may still serve clients: a controller is active and has not fenced
 // it.
 func (cs *clusterState) mayBeAlive(n *node) bool {
@@ -123,6 +129,10 @@ func brokerUnreachable(cs *clusterState, n *node) *Finding {
 		"broker.session.timeout.ms; if that does not happen, check its advertised.listeners and the network."
 	caveat := " If the other nodes cannot reach it either, the impact is as follows."
 	switch {
+	case n.hasRejectedCertificate():
+		advice = fmt.Sprintf("The broker is running, but node %d rejects its certificate. Check the broker's "+
+			"ssl.keystore.location for a missing intermediate certificate, another CA or another host name, and run "+
+			"tidemark serve --check there. If the CA is changing, add it to every node's truststore.", cs.survey.Self)
 	case cs.lacksController():
 		advice, caveat = "Start it, or bring back a controller, which then moves its partitions to the other brokers.", ""
 	case n.refusesConnections(): // a broker with a wrong address still replicates, and the controller does not fence it

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/serve/incident"
@@ -160,4 +161,20 @@ func expiredCertificate(cs *clusterState, n *node, e metadata.Endpoint) *Finding
 	return newFinding(errorIf(evidence != ""), "A certificate in the chain of broker %d for listener %s expired %s ago.%s",
 		n.ID, e.Name, numFmt.Span(cs.nowMs-expiresMs), evidence).
 		advise("Renew it and replace the keystore file, which the broker reloads within a minute.").forNodes(n.ID)
+}
+
+// rejectedStores reports a keystore or truststore that a node has not reloaded. Clients are not affected until the
+// previous certificate expires or the node restarts.
+func rejectedStores(_ *clusterState, n *node) *Finding {
+	listeners := slices.Sorted(maps.Keys(n.RejectedStores))
+	if len(listeners) == 0 {
+		return nil
+	}
+	// The listeners that only share a rejected file repeat the reason, with a prefix.
+	reasons := slices.Sorted(maps.Values(n.RejectedStores))
+	reason := slices.MinFunc(reasons, func(a, b string) int { return len(a) - len(b) })
+	return newFinding(Warning, "Node %d keeps the previous keystore and truststore for %s, because it cannot use the "+
+		"changed ones: %s.", n.ID, strings.Join(listeners, ", "), strings.TrimSuffix(reason, ".")).
+		advise("Correct the node's ssl.keystore.location or ssl.truststore.location, which it reloads within a minute. " +
+			"Do that before you restart the node, because a restart loads the files as they are.")
 }

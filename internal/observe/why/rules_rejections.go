@@ -153,6 +153,11 @@ func rejectedConnections(cs *clusterState, add func(*Finding)) {
 			if r.Detail != "" {
 				d.what += " (" + r.Detail + ")"
 			}
+			if r.Reason == incident.Handshake && strings.Contains(r.Detail, "the broker's certificate") {
+				d.advice = "If the broker's certificate was replaced, or other clients fail too, check the broker's " +
+					"ssl.keystore.location for a missing intermediate certificate or another CA. Otherwise, check the " +
+					"client's truststore and the host name that it uses."
+			}
 			serious := r.Count >= 3 && r.Reason != incident.Timeout // a health check may leave its connection open
 			finding := newFinding(warnIf(serious), "%s was disconnected from listener %s %s, because %s.", r.who(), r.Listener,
 				cs.describeFrequency(&r), d.what).advise("%s", d.advice)

@@ -13,7 +13,7 @@ import (
 // keep the settings, or each open connection would retain its own version of all configs of the node.
 type Client struct {
 	config     *tls.Config
-	trust      *trustStore
+	loaded     Loaded
 	clock      func() time.Time
 	warnings   []string
 	checksHost bool
@@ -63,8 +63,11 @@ func (s Settings) checkStoresAreNamed() error {
 }
 
 func (m *tlsMaterial) newClient(checksHost bool) *Client {
-	return &Client{config: m.config, trust: m.trust, clock: m.clock, warnings: m.warnings, checksHost: checksHost}
+	return &Client{config: m.config, loaded: m.Loaded(), clock: m.clock, warnings: m.warnings, checksHost: checksHost}
 }
+
+// Loaded returns the certificates of the keystore and the truststore.
+func (c *Client) Loaded() Loaded { return c.loaded }
 
 // Warnings describes the settings and certificates that are partly or completely ignored.
 func (c *Client) Warnings() []string { return c.warnings }
@@ -82,7 +85,7 @@ func (c *Client) ForHost(host string) *tls.Config {
 		if strings.HasPrefix(tls.CipherSuiteName(state.CipherSuite), "TLS_RSA_") { // RSA key exchange
 			use.usage = x509.KeyUsageKeyEncipherment
 		}
-		err := c.trust.verify(chain, use, c.clock())
+		err := c.loaded.trust.verify(chain, use, c.clock())
 		if err != nil {
 			err = errors.New(describeRejection("server", chain[0], err))
 		} else if c.checksHost {

@@ -1,7 +1,6 @@
 package keystore
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,7 +12,7 @@ import (
 //
 // Kafka's equivalent is SslFactory.validateReconfiguration.
 func (s *Server) Renew(settings Settings) (*Server, error) {
-	if settings.Equal(s.settings) && !s.filesChanged() {
+	if settings.Equal(s.settings) && s.Loaded().ChangedFiles(settings, s.read) == nil {
 		return s, nil
 	}
 	next, err := NewServer(settings, s.read, s.clock)
@@ -30,16 +29,6 @@ func (s *Server) Renew(settings Settings) (*Server, error) {
 		return nil, rejection("Cannot add SSL truststore to an existing listener for which no truststore was configured.")
 	}
 	return next, nil
-}
-
-// filesChanged compares contents, because a copied file or a swapped link can have the same modification time and size.
-func (s *Server) filesChanged() bool {
-	for key, sum := range s.sums {
-		if data, err := s.read(s.settings.text(key)); err != nil || sha256.Sum256(data) != sum {
-			return true
-		}
-	}
-	return false
 }
 
 // checkNames checks that for each current certificate, next has one with the same subject and one with at least the

@@ -54,6 +54,7 @@ func TestAlertsOnFaults(t *testing.T) {
 		{"NodeUnhealthy", "unhealthy", stateCases},
 		{"CompactionSkipsSegments", "cleaner_left_out_segments", stateCases},
 		{"CompactionFails", "cleaner_uncleanable_partitions", stateCases},
+		{"CertificateRejected", "certificate_reload_rejected", stateCases},
 		{"DamagedData", "damages", stateCases[:1]},
 		{"ShareStateUnavailable", "share_state_retries_total", []alertCase{
 			{"rising", "0+5x20", "", map[int]bool{10: false, 20: true}},

@@ -50,8 +50,10 @@ func (c *checker) explainServerCertificate(conn *connection, rejected *tls.Certi
 		}
 	}
 	return untrusted.problem("the %v.", rejected.Err).
-		advise("Set the client's ssl.truststore.location to a truststore with the CA %q (for a PEM file, also set "+
-			"ssl.truststore.type to PEM). The broker's keystore must include any intermediate certificates.",
+		advise("If the other brokers work, or this one did until its certificate was replaced, correct the broker's "+
+			"ssl.keystore.location: it needs a certificate from the usual CA, with any intermediate certificates. "+
+			"Otherwise, and only if you trust the CA %q, set the client's ssl.truststore.location to a truststore with it "+
+			"(for a PEM file, also set ssl.truststore.type to PEM).",
 			keystore.DescribeName(rejected.UnverifiedCertificates[0].Issuer))
 }
 
