@@ -375,12 +375,12 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "There are too many groups to show the lag of each"
-          description: "Raise tidemark.metrics.max.series, delete unused groups, or alert on tidemark_max_lag_seconds."
+          summary: "Scrapes omit the lag of each group, so the lag alerts cannot fire"
+          description: "A node with an authorizer shows names only with a token: set tidemark.admin.token.file, and send it with each scrape. If a token is set, there are too many groups: raise tidemark.metrics.max.series, delete unused groups, or alert on tidemark_max_lag_seconds."
       - alert: TidemarkMetricsOmitted
         expr: tidemark_metrics_omitted_series{detail!="group"} > 0
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: "Scrapes omit the {{ $value }} series of the detail {{ $labels.detail }}"
-          description: "Raise tidemark.metrics.max.series, or silence this alert for a detail that you do not need."
+          description: "A node with an authorizer shows names only with a token: set tidemark.admin.token.file, and send it with each scrape. If a token is set, raise tidemark.metrics.max.series, or silence this alert for a detail that you do not need."

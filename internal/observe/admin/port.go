@@ -114,7 +114,7 @@ func Open(ctx context.Context, o Options) (*Port, error) {
 	}
 	p.address = listener.Addr()
 	o.Logger.Info("admin port is open", "address", p.Address(), "paths", "/ /metrics /ready /live")
-	p.warnIfOpenToAll()
+	p.warnOfMissingToken()
 	limited := &limitedListener{Listener: listener, spare: o.Spare, log: o.Logger}
 	go p.serve(limited)
 	if o.ListenIPv6 != nil {
@@ -174,6 +174,10 @@ func serveLive(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintln(w, 
 
 func (p *Port) serveMetrics(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", monitor.ContentType)
+	if p.hidesNames() {
+		p.o.Metrics.ScrapeTotals(w, scrapeTimeout)
+		return
+	}
 	p.o.Metrics.Scrape(w, scrapeTimeout)
 }
 

@@ -87,9 +87,21 @@ func TestPortThatIsOpenToAllLogsAWarning(t *testing.T) {
 		o.TokenFile, o.Logger = file, slog.New(slog.NewTextHandler(&log, nil))
 		p := newPort(o)
 		p.address = &net.TCPAddr{Port: 9464}
-		p.warnIfOpenToAll()
+		p.warnOfMissingToken()
 		if strings.Count(log.String(), "other machines can read /metrics") != warnings {
 			t.Errorf("with the token file %q: %s", file, &log)
 		}
+	}
+}
+
+func TestWithAnAuthorizerOnlyTheTokenShowsNames(t *testing.T) {
+	o := options(t)
+	o.UsesACLs, o.Health.Remarks = true, func() []string { return []string{"partition orders-0 is offline"} }
+	p := newPort(o)
+	if w := ask(p, "127.0.0.1:1", "/ready"); w.Code != http.StatusOK || w.Body.String() != "ready\n" {
+		t.Errorf("/ready: %d %s", w.Code, w.Body)
+	}
+	if w := ask(p, "127.0.0.1:1", "/why"); w.Code != http.StatusForbidden || !strings.Contains(w.Body.String(), tokenKey) {
+		t.Errorf("/why: %d %s", w.Code, w.Body)
 	}
 }

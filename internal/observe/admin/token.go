@@ -27,8 +27,17 @@ func (p *Port) checkTokenFile() error {
 	return nil
 }
 
-func (p *Port) warnIfOpenToAll() {
-	if !isLoopback(p.address) && p.o.TokenFile == "" {
+// hidesNames reports whether nobody may read the names of topics, groups and users. ACLs restrict who sees them, and
+// without a token the port cannot tell an operator from anyone else.
+func (p *Port) hidesNames() bool { return p.o.UsesACLs && p.o.TokenFile == "" }
+
+func (p *Port) warnOfMissingToken() {
+	switch {
+	case p.hidesNames():
+		p.o.Logger.Warn("the admin port serves only health checks and totals, because there is an authorizer but no "+
+			"token: set a token for tidemark why and for the metrics of each topic and group, such as consumer lag",
+			"config", tokenKey)
+	case !isLoopback(p.address) && p.o.TokenFile == "":
 		p.o.Logger.Warn("other machines can read /metrics, which lists topics and groups: set a token to restrict it",
 			"config", tokenKey, "address", p.Address())
 	}
@@ -72,7 +81,7 @@ func (p *Port) withToken(page http.HandlerFunc) http.HandlerFunc {
 
 // mayReadNames reports whether a public endpoint may reveal topic and directory names to this client.
 func (p *Port) mayReadNames(r *http.Request) bool {
-	if lacksTLS(r) {
+	if lacksTLS(r) || p.hidesNames() {
 		return false
 	}
 	path := p.o.TokenFile

@@ -62,8 +62,15 @@ func (p *Port) examinedBroker() (why.Node, error) {
 		Transactions: n.Transactions, Memory: p.o.Memory, CleanerOff: n.CleanerOff(), ReadOnly: n.ReadOnly}, nil
 }
 
-// serveWhy sends a why.Report as JSON. It lists users and their addresses, so other machines need the token.
+// serveWhy sends a why.Report as JSON. It lists users and their addresses, so other machines need the token, and
+// with an authorizer everyone does.
 func (p *Port) serveWhy(w http.ResponseWriter, r *http.Request) {
+	if p.hidesNames() {
+		http.Error(w, "the report names topics, groups and users, which needs a token because the node has an "+
+			"authorizer: set "+tokenKey+", restart the node, and pass that file as --token-file. Until then, "+
+			"tidemark why --bootstrap-server checks what a client can see", http.StatusForbidden)
+		return
+	}
 	if !p.admit(w, r, "") {
 		return
 	}

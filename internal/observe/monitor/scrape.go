@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,14 +20,21 @@ var (
 		"1 if this scrape gave up on the metrics of directories, topics and groups, usually because a disk "+
 			"hangs.")
 	omittedSeries = ofBroker.gauge("tidemark_metrics_omitted_series",
-		"Series that were omitted to keep this scrape within its limit.", "detail")
+		"Series that were omitted to keep this scrape within its limit, or because their names need the admin token.",
+		"detail")
 	seriesLimit = ofBroker.gauge("tidemark_metrics_max_series",
 		"Limit on the series of a scrape, from tidemark.metrics.max.series or the memory limit.")
 )
 
 // Scrape writes all metrics as [ContentType]. timeout limits how long it waits for the coordinator and reads logs. A
 // scrape that is blocked for twice as long, or finds a disk stalled, omits the metrics of the [Node].
-func (m *Metrics) Scrape(w io.Writer, timeout time.Duration) {
+func (m *Metrics) Scrape(w io.Writer, timeout time.Duration) { m.scrape(w, timeout, true) }
+
+// ScrapeTotals is like [Metrics.Scrape], but omits the series that name a topic, a group or a user, and reports their
+// number.
+func (m *Metrics) ScrapeTotals(w io.Writer, timeout time.Duration) { m.scrape(w, timeout, false) }
+
+func (m *Metrics) scrape(w io.Writer, timeout time.Duration, withNames bool) {
 	maxSeries := m.o.MaxSeries()
 	node, blocked := m.readNode(timeout, maxSeries)
 	ready := m.o.Ready()
@@ -40,9 +48,23 @@ func (m *Metrics) Scrape(w io.Writer, timeout time.Duration) {
 	families := m.gather(m.registry)
 	shown := prometheus.NewRegistry()
 	others := countSeries(families)
-	shown.MustRegister(node.fit(maxSeries - others)...)
-	m.logOmissions(node, maxSeries, others)
+	if withNames {
+		shown.MustRegister(node.fit(maxSeries - others)...)
+		m.logOmissions(node, maxSeries, others)
+	} else {
+		families = slices.DeleteFunc(families, hasNames)
+		node.totals.add(omittedSeries, float64(others-countSeries(families)), "user")
+		shown.MustRegister(node.fit(0)...)
+	}
 	writeText(w, append(families, m.gather(shown)...))
+}
+
+// hasNames reports whether the series of a metric name a topic, a group or a user.
+func hasNames(f *dto.MetricFamily) bool {
+	d := catalog[f.GetName()]
+	return d != nil && slices.ContainsFunc(d.labels, func(label string) bool {
+		return label == "topic" || label == "group" || label == "user"
+	})
 }
 
 // logOmissions logs a line if a scrape omits other details than the previous one. others is the number of series
