@@ -57,7 +57,8 @@ func (c *clientStores) plan(node *config.Node) renewal {
 		return r
 	}
 	client, err := keystore.NewClient(settings, secretfile.Read, time.Now)
-	if r.err = err; err != nil {
+	if err != nil {
+		r.err = err
 		return r
 	}
 	next, now := client.Loaded(), time.Now()

@@ -101,7 +101,8 @@ func (s *Set) planListener(l *tlsListener, node *config.Node) renewal {
 	current, settings := l.current.Load(), s.tlsSettings(node, l.Listener)
 	r := renewal{listener: l.Name, files: current.Loaded().ChangedFiles(settings, secretfile.Read)}
 	next, err := current.Renew(settings)
-	if r.err = err; err != nil || next == current {
+	if err != nil || next == current {
+		r.err = err
 		return r
 	}
 	betweenNodes := slices.Contains(s.tls.betweenNodes, l.Name)

@@ -56,7 +56,8 @@ func (l Loaded) CheckChains(next Loaded, now time.Time) error {
 		return nil
 	}
 	for _, c := range slices.Concat(next.chains...) {
-		switch name := DescribeName(c.Subject); {
+		name := DescribeName(c.Subject)
+		switch {
 		case slices.ContainsFunc(previous, c.Equal):
 		case now.After(c.NotAfter):
 			return fmt.Errorf("the certificate %q expired at %s: renew it", name, c.NotAfter.Format(time.RFC3339))
