@@ -31,6 +31,7 @@ password() {
 	text=$(<"$etc/users/$1")
 	[[ $text && $text != *[$'\r\n']* ]] || refuse "the password of $1 in sasl.secret must be one line of text"
 	text=${text//\\/\\\\}
+	text=${text//\$/\\044} # an octal escape, so that the broker does not take ${ for a placeholder
 	printf '"%s"' "${text//\"/\\\"}"
 }
 

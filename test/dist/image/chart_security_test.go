@@ -158,7 +158,8 @@ func secured(t *testing.T, cluster *kubernetes) {
 	k.createSecret("certificate", k.certificate(authority))
 	k.createSecret("authority", map[string]string{"ca.crt": string(authority.PEM())})
 	k.createSecret("admin", map[string]string{"token": "topsecret-token"})
-	k.createSecret("settings", map[string]string{"delegation.token.secret.key": nodePassword, "broker.rack": `a\b` + "\n"})
+	tokenKey := strings.ReplaceAll(nodePassword, "${", "{") // in a config, that would be a placeholder
+	k.createSecret("settings", map[string]string{"delegation.token.secret.key": tokenKey, "broker.rack": `a\b` + "\n"})
 	k.createSecret("bucket", map[string]string{"AWS_ACCESS_KEY_ID": s3test.AccessKey,
 		"AWS_SECRET_ACCESS_KEY": s3test.SecretKey})
 	k.install(fmt.Sprintf(securedValues, publicName, s3test.Bucket, k.serveBucket(store, authority)))
