@@ -32,11 +32,13 @@ func (p *Port) checkTokenFile() error {
 func (p *Port) hidesNames() bool { return p.o.UsesACLs && p.o.TokenFile == "" }
 
 func (p *Port) warnOfMissingToken() {
+	const onlyTotals = "the admin port serves only health checks and totals, because there is an authorizer but no " +
+		"token: set a token for tidemark why and for the metrics of each topic and group, such as consumer lag"
 	switch {
+	case p.hidesNames() && isLoopback(p.address): // the default address, which may well be unused
+		p.o.Logger.Info(onlyTotals, "config", tokenKey)
 	case p.hidesNames():
-		p.o.Logger.Warn("the admin port serves only health checks and totals, because there is an authorizer but no "+
-			"token: set a token for tidemark why and for the metrics of each topic and group, such as consumer lag",
-			"config", tokenKey)
+		p.o.Logger.Warn(onlyTotals, "config", tokenKey)
 	case !isLoopback(p.address) && p.o.TokenFile == "":
 		p.o.Logger.Warn("other machines can read /metrics, which lists topics and groups: set a token to restrict it",
 			"config", tokenKey, "address", p.Address())
