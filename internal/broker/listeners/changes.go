@@ -33,8 +33,8 @@ func (s *Set) Reconfigure() (withdrawn bool) {
 // access is a way into the node. An empty mechanism or user stands for all.
 type access struct{ listener, mechanism, user string }
 
-var errWithdrawn = errors.New("a change of the stored configs has removed or altered this listener, SASL mechanism or " +
-	"user; the new configs apply after a restart of the node")
+var errWithdrawn = errors.New("a change of the stored configs has removed or altered this listener, SASL " +
+	"mechanism or user; the new configs apply after a restart of the node")
 
 // admissionKeys holds the keys that decide whom a mechanism admits, and as which user.
 var admissionKeys = map[string][]string{

@@ -36,7 +36,8 @@ func TestMistakesEndTheStart(t *testing.T) {
 		{plainKey + "=\ntidemark.jaas.file=missing.conf", "JAAS file missing.conf: "},
 		{plainKey + "=" + plainModule + `user_a="${env:topsecret}";`, plainKey + ": no provider in config.providers"},
 		{"super.users=User:${ADMIN}", "super.users: no provider in config.providers"},
-		{plainKey + "=\ntidemark.jaas.file=" + certs.File(t, []byte("KafkaServer {"+plainModule+`user_a="${{topsecret}}";};`)),
+		{plainKey + "=\ntidemark.jaas.file=" +
+			certs.File(t, []byte("KafkaServer {"+plainModule+`user_a="${{topsecret}}";};`)),
 			`"user_a" has a placeholder`},
 		{"listener.name.SASL.ssl.client.auth=required", "the listener does not use TLS"},
 		{"sasl.enabled.mechanisms=", "set sasl.enabled.mechanisms, whose default is GSSAPI"},
