@@ -11,7 +11,6 @@ import (
 	"unicode"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/internal/java/textfile"
 )
 
 const prompt = ">> "
@@ -41,7 +40,7 @@ func (s *shell) interact(env *cli.Env) error {
 
 // plainLines returns a function that prints the prompt and reads a line, for use without a terminal.
 func plainLines(env *cli.Env) func() (string, error) {
-	lines := bufio.NewScanner(textfile.NewReader(env.Stdin))
+	lines := bufio.NewScanner(env.TextInput())
 	rest := "" // input left after a carriage return, which also ends a line
 	return func() (line string, _ error) {
 		fmt.Fprint(env.Stdout, prompt)
