@@ -50,6 +50,8 @@ func reportCheck(env *cli.Env, o serveOptions, checked broker.CheckResult, start
 		verdict, status, level = "INCOMPLETE: startup would wait for a controller and may time out", 2, slog.LevelError
 	case errors.Is(startErr, tiers.ErrCannotList):
 		verdict, status, level = "FAILED: the node would start, but its tiered topics lack a permission", 1, slog.LevelError
+	case errors.Is(startErr, tiers.ErrCredentials):
+		verdict, status, level = "FAILED: the node would start, but has no credentials for its bucket", 1, slog.LevelError
 	case errors.Is(startErr, peercheck.ErrRejected):
 		verdict, status, level = "FAILED: the node would not work with its peers", 1, slog.LevelError
 	case startErr != nil:

@@ -40,8 +40,8 @@ type CheckResult struct {
 // o.FS must be backed by the real file system.
 //
 // If the error wraps lifecycle.ErrNoController, all other checks passed, and Start would wait longer for a controller.
-// If it wraps tiers.ErrCannotList, Start would succeed. If it wraps peercheck.ErrRejected, Start might succeed, but the
-// node could not work with its peers.
+// If it wraps tiers.ErrCannotList or tiers.ErrCredentials, Start would succeed. If it wraps peercheck.ErrRejected,
+// Start might succeed, but the node could not work with its peers.
 func Check(ctx context.Context, o Options) (CheckResult, error) {
 	o = o.withDefaults()
 	log := o.Logger

@@ -23,7 +23,7 @@ import (
 // localChecksPassed reports whether the error of a dry run, if any, is caused by another machine.
 func localChecksPassed(err error) bool {
 	return err == nil || errors.Is(err, lifecycle.ErrNoController) || errors.Is(err, tiers.ErrCannotList) ||
-		errors.Is(err, peercheck.ErrRejected)
+		errors.Is(err, tiers.ErrCredentials) || errors.Is(err, peercheck.ErrRejected)
 }
 
 // checkPeers is the last step of a dry run in a cluster. o holds the role's inputs, and checkErr is the error of the

@@ -71,6 +71,14 @@ var Profiles = []Profile{
 	{Name: "role of a web identity", Config: role + "web_identity_token_file = HOME/token"},
 	{Name: "role that is denied", Config: role + "source_profile = base", Credentials: "[base]\nKEYS",
 		Error: "STS AssumeRole: AccessDenied"},
+	{Name: "role under the wrong heading", Config: "[acme.dev]\nsource_profile = acme.dev\nrole_arn = " + Role,
+		Credentials: "[acme.dev]\nKEYS", Error: "change that heading to [profile acme.dev]"},
+	{Name: "role under the wrong heading in the credentials file", Credentials: role + "[acme.dev]\nKEYS",
+		Error: "change that heading to [acme.dev]"},
+	{Name: "source profile without a role", Config: selected + "source_profile = acme.dev",
+		Credentials: "[acme.dev]\nKEYS", Error: "no role_arn"},
+	{Name: "credential source without a role", Config: selected + "credential_source = Environment",
+		Credentials: "[acme.dev]\nKEYS", Error: "no role_arn"},
 	{Name: "role without a source", Config: role, Error: "source_profile"},
 }
 

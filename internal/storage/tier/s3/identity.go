@@ -23,11 +23,10 @@ type Identity struct {
 // NewIdentity returns the identity of the named profile. If name is empty, it uses the same sources as a store. It
 // sends no request.
 func NewIdentity(name string) *Identity {
-	p := &profile{name: cmp.Or(name, os.Getenv("AWS_PROFILE")),
+	p := &profile{name: cmp.Or(name, selectedProfile()),
 		region: cmp.Or(os.Getenv("AWS_DEFAULT_REGION"), "us-east-1")}
 	if name != "" {
-		return &Identity{profile: name,
-			ring: keyring{sources: []source{p.source()}, advice: "check the profile in ~/.aws/credentials and ~/.aws/config"}}
+		return &Identity{profile: name, ring: keyring{sources: []source{p.source()}}}
 	}
 	if err := checkVariables(); err != nil {
 		return &Identity{ring: keyring{local: func() (keys, error) { return keys{}, err }}}
@@ -68,10 +67,9 @@ func NewRoleIdentity(role Role) *Identity {
 	})
 	assume := func() (credentials.Value, error) {
 		found, err := provider.Retrieve(context.Background()) // the HTTP client and the sources have timeouts
-		return valueOf(found), withoutMessage(err)            // the message of STS may quote a token
+		return valueOf(found), serviceError(err)
 	}
-	return &Identity{ring: keyring{sources: []source{{tier.CredentialSource("the role " + role.ARN), assume}},
-		advice: "check that the caller may assume it"}}
+	return &Identity{ring: keyring{sources: []source{{tier.CredentialSource("the role " + role.ARN), assume}}}}
 }
 
 // Credentials returns the current credentials, and the name of their source. See [IsSetupError] for its error.
@@ -81,14 +79,14 @@ func (i *Identity) Credentials(ctx context.Context) (_ aws.Credentials, origin s
 }
 
 // Region returns the first region that is set in AWS_REGION, AWS_DEFAULT_REGION, the named profile, or the profile that
-// AWS_PROFILE selects (by default "default"). It returns an empty string if there is none.
+// the environment selects (by default "default"). It returns an empty string if there is none.
 func (i *Identity) Region() string {
 	region := cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"))
 	if region == "" && i.profile != "" {
 		region = profileRegion(i.profile)
 	}
 	if region == "" {
-		region = profileRegion(os.Getenv("AWS_PROFILE"))
+		region = profileRegion(selectedProfile())
 	}
 	return region
 }
