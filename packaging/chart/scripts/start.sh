@@ -47,7 +47,7 @@ join_certificate() {
 	refuse "this volume is from a release with nodes=$(<$data/nodes): set that, or delete the claim and its data"
 
 for key in authorizer.class.name tidemark.admin.token.file; do
-	if [[ ${SCRAPED_WITHOUT_TOKEN-} && -f $etc/config/$key && $(<$etc/config/$key) ]]; then
+	if [[ ${SCRAPED_WITHOUT_TOKEN-} && -f $etc/config/$key && $(<$etc/config/$key) == *[![:space:]]* ]]; then
 		refuse "with $key in configSecret, the ServiceMonitor needs the admin token: set adminTokenSecret"
 	fi
 done

@@ -76,7 +76,8 @@ func (k *kubelet) expectRefusal(reason string, options ...kgo.Opt) {
 func tlsAlone(t *testing.T, cluster *kubernetes) {
 	k, authority := cluster.newKubelet(t, "tidemark"), certs.NewCA(t)
 	k.createSecret("certificate", k.certificate(authority))
-	k.install("tls: {secret: certificate}")
+	k.createSecret("blank", map[string]string{"authorizer.class.name": " \n"}) // no authorizer, so no token is needed
+	k.install("{tls: {secret: certificate}, configSecret: blank, serviceMonitor: {enabled: true}}")
 	l := startLoad(t, k.client(overTLS(k.net.dial, authority.ClientConfig(nil))), nil)
 	k.until("the first writes", l.more(10))
 	l.verify()
