@@ -105,8 +105,7 @@ func (p *Parser) addDefaults(env *Env) {
 // readDefaultFile omits the settings that only a producer or only a consumer has. With the file's group.id or
 // transactional.id, a tool would disrupt the application that the file was written for.
 func readDefaultFile(env *Env, addresses []string, overrides Properties) (_ *toolFile, brokers string) {
-	read := func(name string) (*clientfile.File, error) { return clientfile.ReadWithOverrides(name, overrides) }
-	file, err := Connection{Bootstrap: strings.Join(addresses, ",")}.read(env, read)
+	file, err := Connection{Bootstrap: strings.Join(addresses, ",")}.read(env, overrides)
 	if err != nil {
 		env.Advise("%v", err) // the tool may first complain about a missing address
 		err = Fail(ClassConfigException, "The file in %s cannot be used", ConfigVariable)

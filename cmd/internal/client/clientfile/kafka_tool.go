@@ -21,38 +21,36 @@ var javaValues = map[string]map[string]string{
 		"cooperative-sticky": consumerPackage + "CooperativeStickyAssignor"},
 }
 
-// ReadForKafkaTool is like [Read], for a file on the command line of one of Kafka's tools. A file with only Java's
+// ReadForKafkaTool parses and translates a file on the command line of one of Kafka's tools. A file with only Java's
 // settings stays as it is, so that the tool reports its mistakes as Kafka does. overrides has the single settings on
 // that command line, which can decide whether the file's credentials are used.
 func ReadForKafkaTool(name string, overrides map[string]string) (*File, error) {
-	return read(name, func(f *File) error {
-		f.translateValues()
-		original := File{Settings: maps.Clone(f.Settings)}
-		if !f.hasLibrdkafkaSettings() {
-			f.Brokers = original.takeAddresses("bootstrap.servers", f.protocol())
-			return nil
-		}
-		f.override(overrides)
-		if f.logsInWithJAASFile() {
-			if err := f.checkEndpointCA(); err != nil {
-				return err
-			}
-			f.ignore("the JAAS file in KAFKA_OPTS has a KafkaClient entry", loginKeys...)
-		}
-		err := f.translate()
-		if original.has("bootstrap.servers") && f.Brokers != "" {
-			f.Settings["bootstrap.servers"] = f.Brokers
-		}
-		return err
-	})
+	f, err := Parse(name)
+	if err != nil {
+		return nil, err
+	}
+	return f, f.named(f.translateForKafkaTool(overrides))
 }
 
-// ReadWithOverrides is like [Read], and first applies the security settings among overrides.
-func ReadWithOverrides(name string, overrides map[string]string) (*File, error) {
-	return read(name, func(f *File) error {
-		f.override(overrides)
-		return f.translate()
-	})
+func (f *File) translateForKafkaTool(overrides map[string]string) error {
+	f.translateValues()
+	original := File{Settings: maps.Clone(f.Settings)}
+	if !f.hasLibrdkafkaSettings() {
+		f.Brokers = original.takeAddresses("bootstrap.servers", f.protocol())
+		return nil
+	}
+	f.override(overrides)
+	if f.logsInWithJAASFile() {
+		if err := f.checkEndpointCA(); err != nil {
+			return err
+		}
+		f.ignore("the JAAS file in KAFKA_OPTS has a KafkaClient entry", loginKeys...)
+	}
+	err := f.translate()
+	if original.has("bootstrap.servers") && f.Brokers != "" {
+		f.Settings["bootstrap.servers"] = f.Brokers
+	}
+	return err
 }
 
 func (f *File) override(overrides map[string]string) {

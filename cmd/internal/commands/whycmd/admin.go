@@ -56,19 +56,20 @@ func (p adminPort) fetchReport(ctx context.Context, q why.Question) (*why.Report
 }
 
 // defaultTokenFile returns the file in [cli.TokenVariable], unless the port may belong to another cluster: it must be
-// on this machine, or on a host in the default config file, whose settings defaults returns.
-func (p adminPort) defaultTokenFile(env *cli.Env, defaults func() (cli.Properties, error)) (string, error) {
+// on this machine, or on a host in one of the client files.
+func (p adminPort) defaultTokenFile(env *cli.Env, files ...cli.HTTPSConfig) (string, error) {
 	name := os.Getenv(cli.TokenVariable)
 	port, err := p.url()
 	if err != nil || name == "" || cli.IsLocalhost(port.Hostname()) {
 		return name, err
 	}
-	settings, err := defaults()
-	if err != nil || settings.ListsHost(port.Hostname()) {
-		return name, err
+	for _, file := range files {
+		if listed, err := file.ListsHost(port.Hostname()); err != nil || listed {
+			return name, err
+		}
 	}
-	env.Advise("%s is not used, because %s is neither localhost nor in the bootstrap.servers of %s; to use it anyway, "+
-		"pass --token-file %s", cli.TokenVariable, port.Hostname(), cli.ConfigVariable, name)
+	env.Advise("%s is not used, because %s is neither localhost nor a bootstrap host in --command-config or %s; to use "+
+		"it anyway, pass --token-file %s", cli.TokenVariable, port.Hostname(), cli.ConfigVariable, name)
 	return "", nil
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/internal/observe/why"
+	"tidemark/test/harness/certs"
 	"tidemark/test/harness/must"
 )
 
@@ -38,11 +39,15 @@ func TestWhyChoosesBetweenClientAndAdminPort(t *testing.T) {
 
 func TestDefaultTokenIsOnlyForTheDefaultCluster(t *testing.T) {
 	t.Setenv(cli.TokenVariable, "admin.token")
-	defaults := func() (cli.Properties, error) { return cli.Properties{"bootstrap.servers": "kafka1:9092"}, nil }
+	t.Setenv(cli.ConfigVariable, certs.File(t,
+		[]byte("bootstrap.servers=kafka1:9092\nbootstrap.controllers=voter:9093\nssl.ca.location=stale")))
+	files := []cli.HTTPSConfig{cli.Connection{File: certs.File(t, []byte("bootstrap.servers=named"))}.ForHTTPS(),
+		cli.Connection{}.ForHTTPS()}
 	for address, want := range map[string]string{"127.0.0.1:9464": "admin.token", "https://kafka1:9464": "admin.token",
+		"LocalHost:9464": "admin.token", "voter:9464": "admin.token", "named:9464": "admin.token",
 		"other:9464": "", "http://kafka1@other:9464": ""} {
 		var notes strings.Builder
-		got, err := adminPort{address: address}.defaultTokenFile(&cli.Env{Stderr: &notes}, defaults)
+		got, err := adminPort{address: address}.defaultTokenFile(&cli.Env{Stderr: &notes}, files...)
 		if got != want || err != nil || strings.Contains(notes.String(), "pass --token-file admin.token") != (want == "") {
 			t.Errorf("%s: got %q, %v and %q", address, got, err, &notes)
 		}

@@ -132,14 +132,14 @@ func (o *options) diagnose(c *cobra.Command, dirs []string, port adminPort, q wh
 	case o.config.File != "" || len(o.config.Set) > 0:
 		return nil, errors.New("--config and --set need a DIR: a running broker knows its settings")
 	}
-	defaults := sync.OnceValues(func() (cli.Properties, error) { return cli.Connection{}.LoadForHTTPS(o.Env) })
-	port.settings = defaults
+	files := []cli.HTTPSConfig{cli.Connection{File: o.cluster.File}.ForHTTPS()}
 	if o.cluster.File != "" {
-		port.settings = func() (cli.Properties, error) { return cli.Connection{File: o.cluster.File}.LoadForHTTPS(o.Env) }
+		files = append(files, cli.Connection{}.ForHTTPS())
 	}
+	port.settings = sync.OnceValues(func() (cli.Properties, error) { return files[0].Load(o.Env) })
 	if !c.Flags().Changed("token-file") {
 		var err error
-		if port.tokenFile, err = port.defaultTokenFile(o.Env, defaults); err != nil {
+		if port.tokenFile, err = port.defaultTokenFile(o.Env, files...); err != nil {
 			return nil, err
 		}
 	}
