@@ -10,6 +10,7 @@ import (
 
 	"tidemark/internal/broker/budget"
 	"tidemark/internal/broker/control"
+	"tidemark/internal/broker/listeners"
 	"tidemark/internal/broker/loggers"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/kafka/protocol"
@@ -39,6 +40,9 @@ func (s *brokerService) serve(ctx context.Context) error {
 	o.Features = s.o.features
 	o.Metadata = s.gate
 	o.Forwarder = s.gate.forwarder()
+	if o.Forwarder != nil { // a single node authenticates to nobody
+		o.IsNodeUser = b.listeners.AuthenticatesAs
+	}
 	o.Replicas = s.replicas
 	o.Dirs = s.dirs.Logs()
 	o.Memory = b.decompression
@@ -109,9 +113,9 @@ func serveQuorum(b *baseNode, clusterID string, c *control.Controller, rpc api.N
 	o.Controller = node
 	o.Metadata = node.LocalView()
 	o.NodeRPC = rpc
-	own, usesSCRAM := b.listeners.ControllerSCRAMLogin()
-	o.IsOwnUser = func(user string, mechanism int8) bool {
-		return usesSCRAM && own.User == user && own.Mechanism == mechanism
+	o.IsNodeUser = func(user string, mechanism int8) bool {
+		return b.listeners.AuthenticatesAs(user, mechanism) ||
+			b.controllerServer.HasNodeLogin(listeners.IsSCRAMLogin(user, mechanism))
 	}
 	handler := api.New(o)
 	s, err := newServer(b, o.Profile, handler, handler.Versions(), metadata.NewImage())

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"tidemark/internal/broker"
 	"tidemark/internal/cluster/peer"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka/protocol"
@@ -156,7 +157,7 @@ func TestSecuredVotersCloseTheConnectionsOfADeletedUser(t *testing.T) {
 		for _, n := range nodes {
 			conn := dialer.NewConn(n.Address, proc.Timeout)
 			defer conn.Close()
-			must.Value(conn.Request(t.Context(), &protocol.VoterRequest{From: 1}))
+			must.Value(conn.Request(t.Context(), kmsg.NewPtrDescribeClusterRequest()))
 			conns = append(conns, conn)
 		}
 
@@ -179,9 +180,57 @@ func TestSecuredVotersCloseTheConnectionsOfADeletedUser(t *testing.T) {
 		must.Succeed(t, remove("alice"))
 		for _, conn := range conns {
 			eventually.True(t, "the end of the connection", func() bool {
-				_, err := conn.Request(t.Context(), &protocol.VoterRequest{From: 1})
+				_, err := conn.Request(t.Context(), kmsg.NewPtrDescribeClusterRequest())
 				return err != nil
 			})
 		}
+	})
+}
+
+func TestUsersOfBrokersCannotBeDeleted(t *testing.T) {
+	t.Parallel()
+	brokertest.Simulate(t, func(t *testing.T) {
+		const mechanism = "SCRAM-SHA-256"
+		secure := func(props map[string]string, controllerUser, brokerUser string) map[string]string {
+			maps.Copy(props, map[string]string{"sasl.enabled.mechanisms": mechanism,
+				"sasl.mechanism.controller.protocol": mechanism, "sasl.mechanism.inter.broker.protocol": mechanism,
+				"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT,BROKER:SASL_PLAINTEXT",
+				"inter.broker.listener.name":     "BROKER", "log.dirs": "/data", "log.index.size.max.bytes": "1024"})
+			props["listeners"] += ",BROKER://127.0.0.1:0"
+			for listener, user := range map[string]string{"controller": controllerUser, "broker": brokerUser} {
+				props["listener.name."+listener+".scram-sha-256.sasl.jaas.config"] = "org.apache.kafka.common.security." +
+					`scram.ScramLoginModule required username="` + user + `" password="pw";`
+			}
+			return props
+		}
+		first := must.Value(brokertest.TryStart(t, broker.Options{FS: vfs.NewMem(),
+			Properties: secure(brokertest.CombinedNode("127.0.0.1:9100"), "one", "one"),
+			FirstUsers: map[string]string{"one": "pw", "two": "pw", "replicas": "pw", "alice": "pw"}}))
+		t.Cleanup(func() { brokertest.Stop(t, first) })
+		second := startNode(t, vfs.NewMem(), secure(brokertest.MemberProperties(t, "127.0.0.1:9100"), "two", "replicas"))
+		remove := func(through *broker.Broker, user string) error {
+			conn := (&peer.Dialer{Clock: time.Now, Network: brokertest.NetworkOf(t)}).NewConn(through.Addresses()[0],
+				proc.Timeout)
+			defer conn.Close()
+			response := must.Value(conn.Request(t.Context(), &kmsg.AlterUserSCRAMCredentialsRequest{
+				Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: user, Mechanism: 1}}}))
+			return kerr.ErrorForCode(response.(*kmsg.AlterUserSCRAMCredentialsResponse).Results[0].ErrorCode)
+		}
+		for user, through := range map[string]*broker.Broker{"one": second, "two": first, "replicas": second} {
+			if err := remove(through, user); !errors.Is(err, kerr.InvalidRequest) {
+				t.Errorf("the deletion of %s: %v", user, err)
+			}
+		}
+
+		dialer := peer.Dialer{Clock: time.Now, Network: brokertest.NetworkOf(t),
+			SASL: scram.Auth{User: "alice", Pass: "pw"}.AsSha256Mechanism()}
+		conn := dialer.NewConn(second.Addresses()[1], proc.Timeout)
+		defer conn.Close()
+		must.Value(conn.Request(t.Context(), kmsg.NewPtrDescribeClusterRequest()))
+		must.Succeed(t, remove(first, "alice"))
+		eventually.True(t, "the end of the connection to a node without a controller", func() bool {
+			_, err := conn.Request(t.Context(), kmsg.NewPtrDescribeClusterRequest())
+			return err != nil
+		})
 	})
 }

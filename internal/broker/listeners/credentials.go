@@ -21,14 +21,33 @@ type SCRAMLogin struct {
 
 // ControllerSCRAMLogin returns the login of [Set.ControllerDialer], if it is that of a SCRAM user.
 func (s *Set) ControllerSCRAMLogin() (SCRAMLogin, bool) {
+	return s.scramLogin(s.config().ControllerListenerNames[0], controllerMechanismKey)
+}
+
+// AuthenticatesAs reports whether this node of a cluster uses a SCRAM credential for the controllers or the brokers.
+func (s *Set) AuthenticatesAs(user string, mechanism int8) bool {
+	matches := func(l SCRAMLogin, isSCRAM bool) bool { return isSCRAM && l.User == user && l.Mechanism == mechanism }
+	return matches(s.ControllerSCRAMLogin()) ||
+		matches(s.scramLogin(s.config().InterBrokerListenerName, config.InterBrokerMechanismKey))
+}
+
+// IsSCRAMLogin returns a function that reports whether a client has authenticated with a SCRAM credential.
+func IsSCRAMLogin(user string, mechanism int8) func(sasl.Login) bool {
+	return func(l sasl.Login) bool {
+		used, isSCRAM := scramMechanisms[l.Mechanism]
+		return isSCRAM && used == mechanism && l.User == user && l.TokenID == ""
+	}
+}
+
+func (s *Set) scramLogin(listener, mechanismKey string) (SCRAMLogin, bool) {
 	node := s.opts.Config()
-	l := node.RemoteListener(s.config().ControllerListenerNames[0])
-	name := node.OfListener(l.Name).Text(controllerMechanismKey)
+	l := node.RemoteListener(listener)
+	name := node.OfListener(l.Name).Text(mechanismKey)
 	mechanism, isSCRAM := scramMechanisms[name]
 	if !l.UsesSASL() || !isSCRAM {
 		return SCRAMLogin{}, false
 	}
-	modules, _ := s.jaasModules(node, l.Name, name) // ControllerDialer reports the error
+	modules, _ := s.jaasModules(node, l.Name, name) // creating the dialer reports the error
 	for _, m := range modules {
 		if m.Class == scramLoginModule || m.Class == plainLoginModule {
 			return SCRAMLogin{User: m.Options["username"], Password: m.Options["password"], Mechanism: mechanism},

@@ -19,7 +19,7 @@ func (a *API) alterUserScramCredentials(c *call, request *kmsg.AlterUserSCRAMCre
 	err := error(kerr.ClusterAuthorizationFailed)
 	var result controller.AlterScramResult
 	if a.allowed(c, auth.Alter, auth.Cluster) {
-		err = a.checkKeepsOwnUser(alter)
+		err = a.checkKeepsNodeUsers(alter)
 	}
 	if err == nil {
 		result, err = quorum.Ask[controller.AlterScramResult](c.ctx, a.Metadata, alter, c.caller.Principal)
@@ -37,12 +37,12 @@ func (a *API) alterUserScramCredentials(c *call, request *kmsg.AlterUserSCRAMCre
 	return response
 }
 
-// checkKeepsOwnUser rejects the deletion of the credential with which this controller authenticates. The deletion would
-// close the connections between the controllers, and without a quorum nobody could create the user again.
-func (a *API) checkKeepsOwnUser(alter controller.AlterUserScramCredentials) error {
+// checkKeepsNodeUsers rejects the deletion of a credential with which nodes authenticate to each other. The deletion
+// would close the connections that are needed to create the user again.
+func (a *API) checkKeepsNodeUsers(alter controller.AlterUserScramCredentials) error {
 	for _, x := range alter.Deletions {
-		if a.IsOwnUser != nil && a.IsOwnUser(x.User, x.Mechanism) {
-			return kafka.Reject(kerr.InvalidRequest, "The controllers authenticate to each other as the user "+x.User+
+		if a.IsNodeUser != nil && a.IsNodeUser(x.User, x.Mechanism) {
+			return kafka.Reject(kerr.InvalidRequest, "Nodes of this cluster authenticate as the user "+x.User+
 				". Change their sasl.jaas.config to another user and restart them before you delete it.")
 		}
 	}

@@ -97,8 +97,8 @@ type Options struct {
 	// MemoryLimit is the process memory limit, or nil if there is none.
 	MemoryLimit *memlimit.Limit
 
-	// IsOwnUser, if set, reports whether this controller authenticates to the others with a SCRAM credential.
-	IsOwnUser func(user string, mechanism int8) bool
+	// IsNodeUser, if set, reports whether a node is known to authenticate to others with a SCRAM credential.
+	IsNodeUser func(user string, mechanism int8) bool
 }
 
 // Metrics holds the callbacks that record metrics. Nil fields are skipped.

@@ -11,6 +11,7 @@ import (
 
 	"tidemark/internal/cluster/metadata/quorum"
 	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/security/auth"
 	"tidemark/internal/security/quota"
 	"tidemark/internal/serve/audit"
 )
@@ -100,9 +101,14 @@ func (a *API) forward(c *call, request kmsg.Request) {
 	}
 }
 
-// checkForwarded runs the delegation token checks that a Kafka broker runs before forwarding.
+// checkForwarded runs the checks that a broker runs before forwarding.
 func (a *API) checkForwarded(c *call, request kmsg.Request) (err error) {
 	switch request := request.(type) {
+	case *kmsg.AlterUserSCRAMCredentialsRequest: // the controller cannot know this broker's inter-broker user
+		err = a.checkKeepsNodeUsers(scramChanges(request))
+		if err != nil && !a.allowed(c, auth.Alter, auth.Cluster) {
+			err = kerr.ClusterAuthorizationFailed
+		}
 	case *kmsg.CreateDelegationTokenRequest:
 		_, err = a.checkNewToken(c, tokenOwner(c, request), request)
 	case *kmsg.RenewDelegationTokenRequest, *kmsg.ExpireDelegationTokenRequest:

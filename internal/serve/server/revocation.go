@@ -26,6 +26,18 @@ func (s *Server) CloseRevoked(deleted func(sasl.Login) bool) {
 	}
 }
 
+// HasNodeLogin reports whether another node is connected with a login that matches.
+func (s *Server) HasNodeLogin(matches func(sasl.Login) bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.conns {
+		if login := c.login.Load(); login != nil && c.info.FromNode.Load() && matches(*login) {
+			return true
+		}
+	}
+	return false
+}
+
 // revoked returns why the client may no longer be served, or nil.
 func (c *conn) revoked() error {
 	if c.listener.Revoked == nil {
