@@ -133,7 +133,7 @@ func newBaseNode(p *process, o baseOptions) (*baseNode, error) {
 	b.metrics.WatchQuotas(b.quotas)
 
 	b.listeners = listeners.New(listeners.Options{Static: static, Config: b.settings.Node, Network: p.opts.Network,
-		SystemProperties: p.opts.SystemProperties, Users: o.users, Secret: o.secret,
+		SystemProperties: p.opts.SystemProperties, SingleNode: o.single, Users: o.users, Secret: o.secret,
 		Scheduler: b.scheduler, Log: p.log, Audit: b.audit, Metrics: b.metrics, WarnIfExposed: p.secrets.WarnIfExposed})
 	p.stops.add(closeListeners, func(context.Context) error { return b.listeners.All().Close() })
 	if b.acls, err = b.newACLs(o.rejectsWrites); err != nil || !o.usesTiers {
@@ -173,10 +173,14 @@ func (b *baseNode) auditLogger() *slog.Logger {
 	return b.loggers.Logger(loggers.Audit).With("logger", loggers.Audit)
 }
 
-// secureListeners reads the certificates and the SASL settings of the effective configs.
+// secureListeners reads the certificates and the SASL settings of the effective configs. A controller
+// starts in spite of mistakes in stored configs, because deleting them needs a quorum.
 func (b *baseNode) secureListeners() error {
 	settings.WarnOfMisdirected(b.log, b.settings.Node())
-	return b.listeners.LoadSecurity()
+	if err := b.listeners.LoadSecurity(); err != nil || b.guards.OpensController && b.dry == nil {
+		return err
+	}
+	return b.listeners.CheckStored()
 }
 
 // listen opens the sockets for clients. Nothing is accepted yet.

@@ -26,7 +26,7 @@ import (
 type clusterController struct {
 	base        *baseNode
 	incarnation kafka.UUID
-	waiting     atomic.Pointer[string] // what an unformatted node is waiting for
+	waiting     atomic.Pointer[string] // what the node is waiting for, such as the cluster id
 
 	// Set by preview.
 	dirs          *disks
@@ -250,7 +250,7 @@ func (c *clusterController) followAccess(stored *metadata.Image) {
 // QuorumLost implements lifecycle.LocalController.
 func (c *clusterController) QuorumLost() bool { return c.controller.Node().QuorumLost() }
 
-// health extends a health report with what an unformatted node is waiting for.
+// health extends a health report with what the node is waiting for.
 func (c *clusterController) health(rest roleHealth) roleHealth {
 	return controllerHealth{rest, &c.waiting}
 }

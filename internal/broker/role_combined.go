@@ -3,11 +3,17 @@ package broker
 import (
 	"context"
 	"fmt"
+	"time"
 
+	"tidemark/internal/base/await"
 	"tidemark/internal/broker/lifecycle"
+	"tidemark/internal/broker/settings"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/observe/admin"
 )
+
+// storedConfigsInterval is how often a broker that waits for a change of its stored configs looks for one.
+const storedConfigsInterval = time.Second
 
 // combinedRole is a node in combined mode: both controller and broker. The broker behaves like any other, except that
 // it gets its images from the controller in its process.
@@ -92,6 +98,9 @@ func (r *combinedRole) start(ctx context.Context) error {
 	if err := r.broker.lifecycle.CatchUp(ctx); err != nil {
 		return err
 	}
+	if err := r.awaitUsableConfigs(ctx, relay.Image); err != nil {
+		return err
+	}
 	if !r.control.found.Alone {
 		if err := r.checkLatestMetadata(relay.Image(), lastSeen); err != nil {
 			return err
@@ -106,6 +115,28 @@ func (r *combinedRole) start(ctx context.Context) error {
 		return err
 	}
 	return r.broker.serve(ctx)
+}
+
+// awaitUsableConfigs holds back the broker while stored configs keep its listeners from being secured. The controller
+// keeps running, so that the configs can be deleted.
+func (r *combinedRole) awaitUsableConfigs(ctx context.Context, image func() *metadata.Image) error {
+	defer r.control.waiting.Store(nil)
+	for {
+		checked := image()
+		r.settings.Apply(checked)
+		err := r.listeners.CheckStored()
+		if err == nil {
+			return nil
+		}
+		r.log.Error("the broker cannot start until its stored configs are corrected; the controller keeps running",
+			"error", err)
+		r.control.waiting.Store(new("the broker cannot use its stored dynamic configs; its log says how to delete them"))
+		for settings.SameDynamicConfigs(checked, image(), r.config().NodeID) {
+			if !await.Sleep(ctx, storedConfigsInterval) {
+				return ctx.Err()
+			}
+		}
+	}
 }
 
 func (r *combinedRole) dryRun(ctx context.Context, checkErr error) error {

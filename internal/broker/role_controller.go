@@ -68,6 +68,9 @@ func (r *controllerRole) start(ctx context.Context) error {
 		r.settings.Apply(node.Image())
 		r.reconfigureListeners()
 	}
+	if err := r.listeners.CheckStored(); err != nil {
+		r.log.Error("the controller runs without a stored config that it cannot use", "error", err)
+	}
 	node.Subscribe(func(d *metadata.Delta, image *metadata.Image) {
 		if len(d.Configs()) > 0 || d.FeaturesChanged() {
 			r.settings.Apply(image)

@@ -4,6 +4,8 @@ import (
 	"crypto/tls"
 	"errors"
 	"maps"
+	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -233,4 +235,59 @@ func TestUsersOfBrokersCannotBeDeleted(t *testing.T) {
 			return err != nil
 		})
 	})
+}
+
+// Two of three voters must start with the stored value, or there would be no quorum to delete it.
+func TestVotersWaitForTheDeletionOfAnUnusableStoredConfig(t *testing.T) {
+	t.Parallel()
+	for _, listener := range []string{"client", "controller"} {
+		t.Run(listener, func(t *testing.T) {
+			t.Parallel()
+			brokertest.Simulate(t, func(t *testing.T) {
+				ca := certs.NewCA(t)
+				props := ca.Settings(t, certs.PEM, ca.Issue(t, "node"))
+				props["listener.security.protocol.map"] = "PLAINTEXT:PLAINTEXT,CLIENT:SSL,CONTROLLER:SSL"
+				props["config.providers"] = "file"
+				props["config.providers.file.class"] = "org.apache.kafka.common.config.provider.FileConfigProvider"
+				nodes := brokertest.NewTrio(t, props)
+				for _, n := range nodes {
+					n.Properties["listeners"] += ",CLIENT://127.0.0.1:0"
+				}
+				nodes.Start()
+				key := "listener.name." + listener + ".ssl.key.password"
+				dialer := peer.Dialer{Clock: time.Now, Network: brokertest.NetworkOf(t),
+					TLS: func(string) *tls.Config { return ca.ClientConfig(nil) }}
+				alter := func(node string, op kmsg.IncrementalAlterConfigOp, value *string) {
+					eventually.True(t, "the change of node "+node, func() bool {
+						return slices.ContainsFunc(nodes, func(n *brokertest.VoterNode) bool {
+							conn := dialer.NewConn(n.Address, proc.Timeout)
+							defer conn.Close()
+							response, err := conn.Request(t.Context(), &kmsg.IncrementalAlterConfigsRequest{
+								Resources: []kmsg.IncrementalAlterConfigsRequestResource{{ResourceName: node,
+									ResourceType: kmsg.ConfigResourceTypeBroker,
+									Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+										{Name: key, Op: op, Value: value}}}}})
+							return err == nil && response.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode == 0
+						})
+					})
+				}
+				secret := certs.File(t, []byte("key=pw"))
+				alter("0", kmsg.IncrementalAlterConfigOpSet, new("${file:"+secret+":key}"))
+				alter("1", kmsg.IncrementalAlterConfigOpSet, new("${file:"+secret+":key}"))
+				nodes.Create("a")
+				nodes.Stop()
+				must.Succeed(t, os.Remove(secret))
+
+				nodes.Launch()
+				nodes[2].AwaitReady()
+				for _, n := range nodes[:2] {
+					id := n.Properties["node.id"]
+					n.AwaitLine("--entity-name " + id + " --delete-config " + key)
+					n.AwaitNotReady("stored")
+					alter(id, kmsg.IncrementalAlterConfigOpDelete, nil)
+					n.AwaitReady()
+				}
+			})
+		})
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"tidemark/internal/config/provider"
@@ -81,6 +82,18 @@ func onlySettings(fill func(key, text string) (string, error)) func(key, text st
 	}
 }
 
+// ResolveStatic fills in the placeholders of a broker's static configs. Keys that it does not read, such as those of
+// Kafka's plugins, may keep theirs.
+func ResolveStatic(props map[string]string, system provider.System) (map[string]string, error) {
+	prefixes := []string{listenerPrefix, provider.Key, "tidemark.",
+		cmp.Or(Trim(props[storePrefixKey]), defaultStorePrefix),
+		cmp.Or(Trim(props[metadataPrefixKey]), brokerDefinition(metadataPrefixKey).Default)}
+	return provider.ResolveAll(props, system, func(key string) bool {
+		return IsSetting(key) || isClientLoginKey(key) ||
+			slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+	})
+}
+
 // settingDefinition finds the definition of a key that may have the prefixes of a listener and a SASL mechanism.
 func settingDefinition(name string) *Definition {
 	if base, ok := listenerBase(name); ok {
@@ -89,17 +102,39 @@ func settingDefinition(name string) *Definition {
 	return brokerDefinition(name)
 }
 
-// CheckPlaceholders returns an error if a stored TLS or SASL config of a listener has a placeholder that cannot be
-// filled in. The listener must not start with the static value instead, which the stored one was meant to replace.
-func (s ListenerSettings) CheckPlaceholders() error {
-	for _, name := range SecurityKeys(override(s.node.dynamicDefault, s.node.dynamicBroker)) {
-		applies := strings.HasPrefix(name, s.OwnKey("")) || !strings.HasPrefix(name, listenerPrefix)
-		if err := s.node.unused[name]; applies && err != nil && !errors.Is(err, ErrIgnored) {
-			return fmt.Errorf("stored dynamic config: %w\nto delete it, use kafka-configs with --bootstrap-controller, "+
-				"or start a single node with --listen 127.0.0.1:9092 first", err)
+// StoredKeys returns the TLS and SASL keys among the stored dynamic configs that are meant for a listener, sorted.
+func (s ListenerSettings) StoredKeys() []string {
+	return filter(SecurityKeys(override(s.node.dynamicDefault, s.node.dynamicBroker)), func(name string) bool {
+		return strings.HasPrefix(strings.ToLower(name), s.OwnKey("")) || !strings.HasPrefix(name, listenerPrefix)
+	})
+}
+
+// CheckPlaceholders returns the key and the error of a stored TLS or SASL config of a listener whose placeholder cannot
+// be filled in. Clients must not get the static value instead, which the stored one was meant to replace.
+func (s ListenerSettings) CheckPlaceholders() (key string, err error) {
+	for _, name := range s.StoredKeys() {
+		if err := s.node.unused[name]; err != nil && !errors.Is(err, ErrIgnored) {
+			return name, err
 		}
 	}
-	return nil
+	return "", nil
+}
+
+// IsStored reports whether a key is among the stored dynamic configs.
+func (n *Node) IsStored(key string) bool {
+	_, isDefault := n.dynamicDefault[key]
+	_, isOwn := n.dynamicBroker[key]
+	return isDefault || isOwn
+}
+
+// DeleteArguments returns the arguments with which kafka-configs deletes stored dynamic configs of this node. If only
+// some of them are cluster-wide defaults, it leaves those out.
+func (n *Node) DeleteArguments(keys []string) string {
+	entity := "--entity-default"
+	if own := filter(keys, func(key string) bool { _, set := n.dynamicBroker[key]; return set }); own != nil {
+		entity, keys = fmt.Sprint("--entity-name ", n.broker.NodeID), own
+	}
+	return "--alter --entity-type brokers " + entity + " --delete-config " + strings.Join(keys, ",")
 }
 
 // checkWithHost checks that the running broker can apply a change. keys lists the keys in the request.
@@ -107,5 +142,5 @@ func (n *Node) checkWithHost(next *Node, keys []string) error {
 	if n.host == nil {
 		return nil
 	}
-	return n.host.Check(next, keys)
+	return cmp.Or(n.checkNewClientAuth(next, keys), n.host.Check(next, keys))
 }

@@ -75,7 +75,18 @@ func TestListenersAndSASLCannotChangeDynamically(t *testing.T) {
 func TestStoredPlaceholderDoesNotFallBackToTheFile(t *testing.T) {
 	static := alone(t, settings("broker.rack=r")).WithHost(Host{})
 	n, _ := static.WithDynamic(nil, map[string]string{"listener.name.x.plain.sasl.jaas.config": "user_a=${env:A}"})
-	if n.OfListener("X").CheckPlaceholders() == nil || n.OfListener("Y").CheckPlaceholders() != nil {
+	_, own := n.OfListener("X").CheckPlaceholders()
+	if _, other := n.OfListener("Y").CheckPlaceholders(); own == nil || other != nil {
 		t.Error("the placeholder must keep only its own listener from starting")
+	}
+}
+
+func TestOnlyKeysThatAreReadNeedAProvider(t *testing.T) {
+	for key, isRead := range map[string]bool{"confluent.foo.template": false, "ssl.key.password": true,
+		"super.users": true, "rsm.config.storage.root": true, "rlmm.config.a": true, "listener.name.a.b": true,
+		"config.providers.env.param.allowlist.pattern": true} {
+		if _, err := ResolveStatic(map[string]string{key: "${topic}-x"}, provider.System{}); (err != nil) != isRead {
+			t.Errorf("%s: %v", key, err)
+		}
 	}
 }

@@ -38,9 +38,9 @@ var newerBrokerKeys = allSince(metadata.Kafka44,
 	key("group.streams.acceptable.recovery.lag", Long, "10000", atLeast(0), Medium,
 		"Offsets that a member may lag and still get an active task.").internal().is(unsupported),
 	key("sasl.oauthbearer.allow.unverified.audience", Boolean, "false", nil, Low,
-		"Whether tokens are accepted without sasl.oauthbearer.expected.audience."),
+		"Whether the broker may start without sasl.oauthbearer.expected.audience, and so not verify whom a token is for."),
 	key("sasl.oauthbearer.allow.unverified.issuer", Boolean, "false", nil, Low,
-		"Whether tokens are accepted without sasl.oauthbearer.expected.issuer."),
+		"Whether the broker may start without sasl.oauthbearer.expected.issuer, and so accept tokens from any issuer."),
 )
 
 // newerTopicKeys are the topic keys that Kafka 4.4 adds.

@@ -47,8 +47,8 @@ var ownKeys = []Definition{
 		"HOST:PORT of the admin port, which serves the web UI, /metrics, /why, /live and /ready; https://HOST:PORT "+
 			"for TLS with the node's keystore; empty for none."),
 	key("tidemark.admin.token.file", String, "", nil, Medium,
-		"File with the token that the web UI, /metrics and /why require; empty for no authentication, no profiles, and "+
-			"with an authorizer no names."),
+		"File with the token that the web UI, /metrics and /why require. Without a token, profiles are disabled, and a "+
+			"node with an authorizer also disables /why and reports only totals in /metrics."),
 	key("tidemark.api.versions", String, "wide", oneOf("wide", "kafka"), Low,
 		"Request versions to offer: kafka for exactly those of Kafka 4.3, wide to add the versions of old clients."),
 	key(OpenControllerKey, Boolean, "false", nil, High,

@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"tidemark/internal/kafka/metadata"
 )
 
 const plaintext = "PLAINTEXT"
@@ -24,6 +26,16 @@ func (l Listener) UsesSASL() bool { return strings.HasPrefix(l.Protocol, "SASL_"
 
 // ProtocolID returns the number of the listener's security protocol in the metadata.
 func (l Listener) ProtocolID() int16 { return int16(slices.Index(securityProtocols, l.Protocol)) }
+
+// RegisteredListeners returns the names and protocols of a broker's endpoints.
+func RegisteredListeners(endpoints []metadata.Endpoint) (listeners []Listener) {
+	for _, e := range endpoints {
+		if e.SecurityProtocol >= 0 && int(e.SecurityProtocol) < len(securityProtocols) {
+			listeners = append(listeners, Listener{Name: e.Name, Protocol: securityProtocols[e.SecurityProtocol]})
+		}
+	}
+	return listeners
+}
 
 // IsLocal reports whether only this machine can reach a listener.
 func (l Listener) IsLocal() bool {

@@ -46,16 +46,6 @@ func (s ListenerSettings) OwnKey(key string) string { return s.prefixes[0] + key
 // Own reports whether the key is set with the longest prefix.
 func (s ListenerSettings) Own(key string) bool { return s.Key(key) == s.OwnKey(key) }
 
-// KeyInAnyCase returns a key that has the value and is [ListenerSettings.OwnKey] except for its case, or "".
-func (s ListenerSettings) KeyInAnyCase(key, value string) string {
-	for _, name := range SecurityKeys(s.node.effective) {
-		if strings.EqualFold(name, s.OwnKey(key)) && strings.EqualFold(Trim(s.node.effective[name]), value) {
-			return name
-		}
-	}
-	return ""
-}
-
 // IsSet reports whether the key is set, with or without a prefix.
 func (s ListenerSettings) IsSet(key string) bool {
 	_, set := s.node.effective[s.Key(key)]

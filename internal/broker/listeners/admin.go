@@ -15,8 +15,9 @@ func (s *Set) AdminHandshake() (func(context.Context, net.Conn) (net.Conn, error
 	// has the listener's prefix.
 	l, err := s.addTLSListener(config.Listener{Name: config.AdminListenerName, Protocol: "SASL_SSL"}, "")
 	if err != nil {
-		return nil, fmt.Errorf("admin port (its settings are ssl.* and %s): %w",
-			s.opts.Static.OfListener(config.AdminListenerName).OwnKey("ssl.*"), err)
+		own := s.opts.Config().OfListener(config.AdminListenerName)
+		return nil, fmt.Errorf("admin port (its settings are ssl.* and %s): %w", own.OwnKey("ssl.*"),
+			s.blameStored(err, own.StoredKeys()...))
 	}
 	return func(ctx context.Context, plain net.Conn) (net.Conn, error) {
 		conn, _, err := l.handshake(ctx, plain)

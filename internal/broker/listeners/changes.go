@@ -19,7 +19,7 @@ func (s *Set) Reconfigure() (withdrawn bool) {
 	s.renewStores(time.Now())
 	next := s.opts.Config()
 	denied := map[access]error{}
-	if !s.secured.SameListeners(next) {
+	if slices.ContainsFunc(s.All(), func(l *Listener) bool { return !l.secured.SameListeners(next) }) {
 		for _, l := range s.All() {
 			maps.Copy(denied, s.withdrawnFrom(l, next))
 		}
@@ -55,7 +55,7 @@ func (s *Set) withdrawnFrom(l *Listener, next *config.Node) map[access]error {
 	}
 	denied := map[access]error{}
 	for _, offer := range l.SASL.Offers {
-		before, after := s.secured.OfListener(l.Name).OfMechanism(offer.Name), next.OfListener(l.Name).OfMechanism(offer.Name)
+		before, after := l.secured.OfListener(l.Name).OfMechanism(offer.Name), next.OfListener(l.Name).OfMechanism(offer.Name)
 		differs := func(key string) bool {
 			old, _ := before.Raw(key)
 			now, _ := after.Raw(key)

@@ -5,7 +5,7 @@
 // Startup uses a [Set] in this order, and omits the steps for listeners that the node does not have:
 //
 //  1. [Set.OpenController]
-//  2. [Set.LoadSecurity] and [Set.CheckPorts], which find mistakes before anything is written
+//  2. [Set.LoadSecurity], [Set.CheckStored] and [Set.CheckPorts], which find mistakes before anything is written
 //  3. [Set.OpenClients], as late as possible, because scripts assume that a broker with an open port is ready
 //  4. [Set.WarnOfExposure]
 //

@@ -20,6 +20,7 @@ type Listener struct {
 	Advertised metadata.Endpoint
 
 	config       config.Listener
+	secured      *config.Node // the configs with which it was secured, or nil if it is not yet
 	certificates *tlsListener // nil without TLS
 	ipv6Loopback net.Listener // nil unless Set.OpenIPv6Loopback has opened a second socket
 }

@@ -69,7 +69,7 @@ func (s *Set) checkControllerLogins(l config.Listener) error {
 	if !l.UsesSASL() {
 		return nil
 	}
-	node := s.secured
+	node := s.opts.Config()
 	settings := node.OfListener(l.Name)
 	enabled := settings.List(config.MechanismsKey)
 	for _, name := range enabled {

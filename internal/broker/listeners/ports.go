@@ -27,7 +27,7 @@ func (s *Set) CheckPorts(ctx context.Context) error {
 	return nil
 }
 
-// OpenClients opens the sockets of the client listeners, after [Set.LoadSecurity]. Nothing is accepted yet.
+// OpenClients opens the sockets of the client listeners, after [Set.CheckStored]. Nothing is accepted yet.
 func (s *Set) OpenClients(ctx context.Context) error {
 	for _, l := range s.clients {
 		if err := s.open(ctx, l); err != nil {

@@ -16,13 +16,15 @@ import (
 	"tidemark/internal/security/sasl"
 )
 
-// Options are the inputs of a [Set]. All but SystemProperties are required.
+// Options are the inputs of a [Set]. All but SystemProperties and SingleNode are required.
 type Options struct {
 	// Static holds the static configs. Config returns the effective configs, including dynamic ones.
 	Static *config.Node
 	Config func() *config.Node
 	// SystemProperties are the -D options of KAFKA_OPTS, which may name the JAAS file, krb5.conf and keystores.
 	SystemProperties map[string]string
+	// SingleNode is set if the node has no controller listener through which stored configs could be changed.
+	SingleNode bool
 
 	Network network.Network
 
@@ -58,9 +60,8 @@ type Metrics interface {
 // Set holds the listeners of a node.
 type Set struct {
 	opts       Options
-	clients    Group        // set by LoadSecurity
-	controller Group        // set by OpenController
-	secured    *config.Node // the configs that LoadSecurity has read
+	clients    Group // set by LoadSecurity
+	controller Group // set by OpenController
 	tls        tlsListeners
 	mechanisms mechanisms
 	withdrawn  atomic.Pointer[map[access]error] // set by Reconfigure
@@ -85,21 +86,24 @@ func (s *Set) All() Group { return slices.Concat(s.clients, s.controller) }
 func (s *Set) config() *config.Broker { return s.opts.Config().Broker() }
 
 // LoadSecurity reads the certificates and the SASL settings of all listeners. It runs before any socket accepts
-// connections and before the partitions load, so that a mistake ends startup early.
+// connections and before the partitions load, so that a mistake ends startup early. The mistakes of stored
+// dynamic configs are left to [Set.CheckStored], because a controller's copy of them may be outdated.
 func (s *Set) LoadSecurity() error {
-	s.secured = s.opts.Config()
+	if _, err := s.opts.Static.IneffectiveClientAuth(); err != nil {
+		return err
+	}
 	s.renewStores(time.Now()) // the dialer for the controllers was created before the dynamic configs were known
 	s.opts.WarnIfExposed(s.jaasFile())
 	s.warnOfUnusedClientAuth()
 	s.warnOfUnusedCredentials()
-	for _, l := range s.secured.Broker().Listeners {
+	for _, l := range s.config().Listeners {
 		if err := s.add(l); err != nil {
-			return fmt.Errorf("listener %s: %w", l.Name, err)
+			return err
 		}
 	}
 	for _, l := range s.controller {
 		if err := s.secure(l); err != nil {
-			return fmt.Errorf("listener %s: %w", l.Name, err)
+			return s.blameStored(err, s.opts.Config().OfListener(l.Name).StoredKeys()...)
 		}
 	}
 	if users := s.mechanisms.users; users.tokens.Enabled() {
@@ -110,24 +114,39 @@ func (s *Set) LoadSecurity() error {
 
 // add creates a client listener. A controller listener is only validated.
 func (s *Set) add(c config.Listener) error {
-	if slices.Contains(s.secured.Broker().ControllerListenerNames, c.Name) {
-		return s.checkControllerLogins(c)
+	if slices.Contains(s.config().ControllerListenerNames, c.Name) {
+		return inListener(c.Name, s.checkControllerLogins(c))
 	}
 	l := newListener(c)
 	s.clients = append(s.clients, l)
-	return s.secure(l)
-}
-
-func (s *Set) secure(l *Listener) (err error) {
-	l.Revoked = func(login sasl.Login) error { return s.revoked(l.Name, login) }
-	if err := s.checkProtections(l.config); err != nil {
+	if err := s.secure(l); err != nil && !s.hasStoredKeys(c) {
 		return err
 	}
-	if l.config.UsesTLS() {
+	return nil
+}
+
+// secure loads the TLS and SASL settings that a listener still lacks.
+func (s *Set) secure(l *Listener) (err error) {
+	if l.secured != nil {
+		return nil
+	}
+	if l.config.UsesTLS() && l.TLS == nil {
 		l.TLS, err = s.handshake(l)
 	}
 	if err == nil && l.config.UsesSASL() {
 		l.SASL, err = s.logins(l.config)
 	}
-	return err
+	if err != nil {
+		return inListener(l.Name, err)
+	}
+	l.Revoked = func(login sasl.Login) error { return s.revoked(l.Name, login) }
+	l.secured = s.opts.Config()
+	return nil
+}
+
+func inListener(name string, err error) error {
+	if err != nil {
+		return fmt.Errorf("listener %s: %w", name, err)
+	}
+	return nil
 }

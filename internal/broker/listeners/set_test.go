@@ -58,7 +58,7 @@ func open(t *testing.T, props map[string]string) *testNode {
 			t.Error(err)
 		}
 	})
-	if err := errors.Join(n.LoadSecurity(), n.OpenClients(t.Context())); err != nil {
+	if err := errors.Join(n.LoadSecurity(), n.CheckStored(), n.OpenClients(t.Context())); err != nil {
 		t.Fatal(err)
 	}
 	return n

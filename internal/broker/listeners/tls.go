@@ -84,13 +84,7 @@ func (s *Set) loadStores(l *tlsListener) (*keystore.Server, error) {
 		return nil, fmt.Errorf("-D%s is not supported: to run without revocation checks, remove it from KAFKA_OPTS",
 			revocation)
 	}
-	settings := s.tlsSettings(s.opts.Config(), l.Listener)
-	loaded, err := keystore.NewServer(settings, secretfile.Read, time.Now)
-	if err != nil && !settings.Equal(s.tlsSettings(s.opts.Static, l.Listener)) {
-		return nil, fmt.Errorf("%w\ndynamic configs override some of this listener's ssl.* settings: restore the files "+
-			"that they refer to, or start with --listen 127.0.0.1:9092 and change them with kafka-configs", err)
-	}
-	return loaded, err
+	return keystore.NewServer(s.tlsSettings(s.opts.Config(), l.Listener), secretfile.Read, time.Now)
 }
 
 // tlsSettings returns a listener's ssl.* configs. With SASL, a certificate does not name the user, so the principal

@@ -13,7 +13,7 @@ import (
 func (s *Set) WarnOfExposure() {
 	open := 0
 	for _, l := range s.All() {
-		settings := s.secured.OfListener(l.Name)
+		settings := l.secured.OfListener(l.Name)
 		wantsCertificate := l.TLS != nil && strings.EqualFold(settings.Text(clientAuthKey), "required")
 		sendsSecret := func(mechanism string) bool { return mechanism == "PLAIN" || mechanism == "OAUTHBEARER" }
 		attrs := []any{"listener", l.Name, "address", l.Net.Addr().String()}

@@ -2,6 +2,7 @@ package settings
 
 import (
 	"log/slog"
+	"maps"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -67,6 +68,13 @@ func (l *Live) ApplyAtStartup(image *metadata.Image) error {
 func DynamicConfigs(image *metadata.Image, node int32) (cluster, own map[string]string) {
 	self := metadata.ConfigResource{Type: metadata.ResourceBroker, Name: strconv.Itoa(int(node))}
 	return image.Config(metadata.ClusterConfigs).Map(), image.Config(self).Map()
+}
+
+// SameDynamicConfigs reports whether both images have the same dynamic configs for a node.
+func SameDynamicConfigs(a, b *metadata.Image, node int32) bool {
+	clusterA, ownA := DynamicConfigs(a, node)
+	clusterB, ownB := DynamicConfigs(b, node)
+	return maps.Equal(clusterA, clusterB) && maps.Equal(ownA, ownB)
 }
 
 // Topic resolves a topic's configs. Overrides were checked when they were set, but another Kafka version may have

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"tidemark/internal/config"
 	"tidemark/internal/config/provider"
 	"tidemark/internal/security/secretfile"
 )
@@ -18,7 +19,7 @@ type SecretFiles struct {
 
 // Resolve fills in the placeholders of config.providers. It runs before anything reads the static configs.
 func (s *SecretFiles) Resolve(props map[string]string) (map[string]string, error) {
-	return provider.ResolveAll(props, s.system())
+	return config.ResolveStatic(props, s.system())
 }
 
 // ResolvePasswords returns the passwords of users with their placeholders filled in by the providers that props

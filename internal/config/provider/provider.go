@@ -82,8 +82,11 @@ func New(props map[string]string, system System) (*Set, error) {
 
 var placeholder = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\$\{[^}]*\}`) })
 
-// unclosed matches the start of a placeholder that lacks its closing brace.
-var unclosed = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\$\{\w+:[^}]*$`) })
+// opening matches the start of a placeholder that names a provider.
+var opening = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\$\{[\w.-]+:`) })
+
+// NamesProvider reports whether a text has a placeholder of the form ${PROVIDER:…}, even without its closing brace.
+func NamesProvider(text string) bool { return opening().MatchString(text) }
 
 var errNoProvider = errors.New("no provider in config.providers fills in its placeholder ${…}: declare the provider " +
 	"and write ${PROVIDER:NAME}, or replace the placeholder. If the value really contains these characters, supply " +
@@ -100,7 +103,8 @@ func (s *Set) Fill(key, text string) (string, error) {
 		// In a principal mapping rule, ${NAME} refers to a group of the regular expression.
 		return hasColon && s.sources[name] != nil || !hasColon && strings.HasSuffix(key, ".rules")
 	}
-	if unclosed().MatchString(text) || len(slices.DeleteFunc(placeholder().FindAllString(text, -1), hasProvider)) > 0 {
+	isUnclosed := NamesProvider(text[strings.LastIndex(text, "}")+1:])
+	if isUnclosed || len(slices.DeleteFunc(placeholder().FindAllString(text, -1), hasProvider)) > 0 {
 		return text, fmt.Errorf("cannot fill in %s: %w", key, errNoProvider)
 	}
 	return s.fill(key, text, true)
@@ -155,9 +159,14 @@ func Resolve(props map[string]string, system System) (map[string]string, error) 
 	return resolve(props, system, (*Set).fillKnown)
 }
 
-// ResolveAll is like [Resolve], but fails unless it can resolve every placeholder. It is for a broker's settings.
-func ResolveAll(props map[string]string, system System) (map[string]string, error) {
-	return resolve(props, system, (*Set).Fill)
+// ResolveAll is like [Resolve], but fails unless it can resolve every placeholder in the keys that a broker reads.
+func ResolveAll(props map[string]string, system System, isRead func(key string) bool) (map[string]string, error) {
+	return resolve(props, system, func(s *Set, key, text string) (string, error) {
+		if isRead(key) {
+			return s.Fill(key, text)
+		}
+		return s.fillKnown(key, text)
+	})
 }
 
 func resolve(props map[string]string, system System, fill func(s *Set, key, text string) (string, error),

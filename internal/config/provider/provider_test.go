@@ -111,22 +111,25 @@ func TestDirectories(t *testing.T) {
 	}
 }
 
+func everyKey(string) bool { return true }
+
 func TestBrokerSettingsKeepNoPlaceholder(t *testing.T) {
 	for _, line := range []string{"a=${env:B}", "a=${vault:A}", "a=${topsecret}", "a=${env}", "a=${env:A} ${env:A",
-		`sasl.jaas.config=M required user_a="${vault:topsecret}";`, "a=${a${env:A}}", "a.rules=${env:B}"} {
-		_, err := ResolveAll(declared(t, line), testSystem)
+		`sasl.jaas.config=M required user_a="${vault:topsecret}";`, "a=${a${env:A}}", "a.rules=${env:B}",
+		"a=${my-vault:A"} {
+		_, err := ResolveAll(declared(t, line), testSystem, everyKey)
 		key, _, _ := strings.Cut(line, "=")
 		if err == nil || !strings.Contains(err.Error(), "fill in "+key+":") || strings.Contains(err.Error(), "topsecret") {
 			t.Errorf("%s: got %v", line, err)
 		}
 	}
-	if _, err := ResolveAll(map[string]string{"password": "${env:A}"}, testSystem); err == nil {
+	if _, err := ResolveAll(map[string]string{"password": "${env:A}"}, testSystem, everyKey); err == nil {
 		t.Error("without any provider, the placeholder has become a password")
 	}
 	odd := System{LookupEnv: func(string) (string, bool) { return "a${env:B}", true }}
 	for text, want := range map[string]string{"${env:A}": "a${env:B}", "$a{b}$": "$a{b}$", "a${b": "a${b",
 		"RULE:(?<cn>.*)/${cn}/": "RULE:(?<cn>.*)/${cn}/"} {
-		if got, err := ResolveAll(declared(t, "a.rules="+text), odd); got["a.rules"] != want || err != nil {
+		if got, err := ResolveAll(declared(t, "a.rules="+text), odd, everyKey); got["a.rules"] != want || err != nil {
 			t.Errorf("%s: got %q, %v", text, got["a.rules"], err)
 		}
 	}
@@ -152,7 +155,7 @@ func TestLinksStayInsideTheAllowedPaths(t *testing.T) {
 	}{{"mount", "mount/f", true}, {"mount/f", "mount/f", true}, {"alias", "alias/f", true},
 		{"mount", "mount/dir/f", false}, {"mount", "mount/file", false}, {"mount," + root + "/other", "mount/file", true}} {
 		got, err := ResolveAll(declared(t, "a=${file:"+root+"/"+c.path+":a}\n"+
-			Key+".file.param.allowed.paths="+root+"/"+c.allowed), LocalSystem())
+			Key+".file.param.allowed.paths="+root+"/"+c.allowed), LocalSystem(), everyKey)
 		if (got["a"] == "b") != c.isRead || (err == nil) != c.isRead {
 			t.Errorf("%+v: got %q, %v", c, got["a"], err)
 		}

@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -128,13 +129,22 @@ func (a *API) checkAlteration(c *call, x *configAlteration, replaceAll bool) err
 
 // checkUnseenByBroker checks a change of another node's configs, which that node has had no chance to reject.
 func (a *API) checkUnseenByBroker(x *configAlteration) error {
+	image := a.Metadata.Image()
+	var listeners []config.Listener
+	if id, err := strconv.ParseInt(x.resource.Name, 10, 32); err == nil && image.Broker(int32(id)) != nil {
+		listeners = config.RegisteredListeners(image.Broker(int32(id)).Endpoints)
+	}
 	values := map[string]string{}
 	for _, op := range x.ops {
-		if op.Op != controller.OpDelete && op.Value != nil {
-			values[op.Key] = *op.Value
+		if op.Op == controller.OpDelete || op.Value == nil {
+			continue
 		}
+		if err := config.CheckClientAuth(op.Key, *op.Value, listeners); err != nil {
+			return kafka.Reject(kerr.InvalidRequest, err.Error())
+		}
+		values[op.Key] = *op.Value
 	}
-	return config.CheckNoRestart(values, a.Metadata.Image().Config(x.resource).Map())
+	return config.CheckNoRestart(values, image.Config(x.resource).Map())
 }
 
 func (a *API) checkBrokerAlteration(c *call, x *configAlteration, replaceAll bool) error {

@@ -82,7 +82,7 @@ func (s *startConfig) validate() error {
 	for _, key := range node.KeysWithoutEffect() {
 		s.ignore(key, "it configures a feature that is not supported")
 	}
-	if _, err := provider.ResolveAll(s.properties, provider.LocalSystem()); err != nil {
+	if _, err := config.ResolveStatic(s.properties, provider.LocalSystem()); err != nil {
 		return s.nameVariables(err)
 	}
 	b := node.Broker()

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/config/provider"
 	"tidemark/internal/java/javafloat"
 	"tidemark/internal/security/sasl"
 )
@@ -342,6 +343,10 @@ func scramUpsertion(user string, s setting) (kmsg.AlterUserSCRAMCredentialsReque
 	}
 	if password == "" {
 		return upsertion, cli.ExecutionFailure(cli.Fail(classUnacceptableCredential, "Password must not be empty"))
+	}
+	if provider.NamesProvider(password) {
+		return upsertion, cli.BadArgument("The password for %s has a placeholder ${PROVIDER:...}, which nothing resolves: "+
+			"pass the password itself", s.name)
 	}
 	digest, size := func() hash.Hash { return sha256.New() }, sha256.Size
 	if s.name == "SCRAM-SHA-512" {

@@ -18,3 +18,12 @@ func TestWithoutSecrets(t *testing.T) {
 		}
 	}
 }
+
+func TestPlaceholderIsNoPassword(t *testing.T) {
+	for password, isRefused := range map[string]bool{"${env:P}": true, "${my-vault:P": true, "a${b}": false} {
+		_, err := scramUpsertion("bob", setting{name: "SCRAM-SHA-512", value: "password=" + password})
+		if (err != nil) != isRefused {
+			t.Errorf("%s: %v", password, err)
+		}
+	}
+}

@@ -9,6 +9,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/argparse"
+	"tidemark/internal/config/provider"
 	"tidemark/internal/kafka/metadata"
 )
 
@@ -40,7 +41,7 @@ func parseBootstrap(values argparse.Values) (b bootstrapMetadata, err error) {
 }
 
 // build fills in the release and the records.
-func (b *bootstrapMetadata) build(dynamicQuorum bool, credentials []string) error {
+func (b *bootstrapMetadata) build(dynamicQuorum bool, credentials []string, providers *provider.Set) error {
 	if err := cmp.Or(b.chooseRelease(), b.checkNames(), b.checkKRaftVersion(dynamicQuorum)); err != nil {
 		return err
 	}
@@ -51,7 +52,7 @@ func (b *bootstrapMetadata) build(dynamicQuorum bool, credentials []string) erro
 		return terseError("SCRAM is only supported in metadata.version 3.5-IV2 or later.")
 	}
 	for _, text := range credentials {
-		user, err := parseScram(text)
+		user, err := parseScram(text, providers)
 		if err != nil {
 			return err
 		}

@@ -59,7 +59,7 @@ func format(env *cli.Env, n node, values argparse.Values) (err error) {
 	if f.voters, err = n.initialVoters(values); err != nil {
 		return err
 	}
-	if err := f.bootstrap.build(len(n.QuorumVoters) == 0, values.All("--add-scram")); err != nil {
+	if err := f.bootstrap.build(len(n.QuorumVoters) == 0, values.All("--add-scram"), n.providers); err != nil {
 		return err
 	}
 	unformatted, err := n.unformatted(f.cluster, values.Has("--ignore-formatted"))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/config/provider"
 	"tidemark/test/harness/must"
 )
 
@@ -40,6 +41,8 @@ func TestFormatReportsIgnoredUsers(t *testing.T) {
 		"repeated user": {args: ann + ann, want: "only the last password applies"},
 		"two passwords": {args: "-S SCRAM-SHA-512=[name=ann,password=topsecret,saltedpassword=YQ]",
 			want: "ignores the saltedpassword"},
+		"placeholder": {args: "-S SCRAM-SHA-512=[name=ann,password=${env:topsecret}]", status: 1,
+			want: "cannot fill in the password of --add-scram"},
 		"other mechanism": {args: "-S SCRAM-SHA-256=[name=ann,password=topsecret]", want: "cannot authenticate"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -60,5 +63,18 @@ func TestFormatReportsIgnoredUsers(t *testing.T) {
 				t.Errorf("status %d with %q, want %d with %q", status, got, c.status, c.want)
 			}
 		})
+	}
+}
+
+func TestPasswordComesFromAProvider(t *testing.T) {
+	providers := must.Value(provider.New(map[string]string{provider.Key: "env",
+		"config.providers.env.class": "org.apache.kafka.common.config.provider.EnvVarConfigProvider"},
+		provider.System{LookupEnv: func(string) (string, bool) { return "topsecret", true }}))
+	salted := func(password string) string {
+		user := must.Value(parseScram("SCRAM-SHA-512=[name=ann,salt=YQ==,password="+password+"]", providers))
+		return string(user.SaltedPassword)
+	}
+	if salted("${env:P}") != salted("topsecret") {
+		t.Error("the password is not the value of the variable")
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"tidemark/internal/cluster/metadata/controller"
+	"tidemark/internal/config/provider"
 	"tidemark/internal/security/sasl"
 )
 
@@ -37,7 +38,7 @@ type scramUser struct {
 }
 
 // parseScram parses a value of --add-scram. Unlike Kafka's errors, its errors replace possible secrets with [hidden].
-func parseScram(text string) (*scramUser, error) {
+func parseScram(text string, providers *provider.Set) (*scramUser, error) {
 	name, list, found := strings.Cut(strings.TrimSpace(text), "=")
 	mechanism, known := scramMechanisms[name]
 	switch {
@@ -53,6 +54,14 @@ func parseScram(text string) (*scramUser, error) {
 	fields, err := splitScramFields(list[1 : len(list)-1])
 	if err != nil {
 		return nil, err
+	}
+	if password, given := fields["password"]; given {
+		if fields["password"], err = providers.Fill("the password of --add-scram", password); err != nil {
+			return nil, err
+		}
+		if fields["password"] == "" {
+			return nil, terseError("The placeholder in the password of --add-scram has an empty value")
+		}
 	}
 	credential, err := mechanism.credential(fields)
 	if err != nil {

@@ -177,6 +177,7 @@ type node struct {
 	dirs       []string // log.dirs and metadata.log.dir, sorted
 	advertised string   // advertised.listeners as given, because config.Broker omits controller listeners
 	mechanisms []string // the SASL mechanisms in use
+	providers  *provider.Set
 }
 
 // loadNode reads a server.properties file. Like serve, it fills in the keys that are obvious for a single node.
@@ -211,11 +212,15 @@ func newNode(props map[string]string) (node, error) {
 	if err != nil {
 		return node{}, cli.Fail("org.apache.kafka.common.config.ConfigException", "%s", err)
 	}
+	providers, err := provider.New(props, provider.LocalSystem())
+	if err != nil {
+		return node{}, err
+	}
 	c := parsed.Broker()
 	dirs = append(slices.Clone(c.LogDirs), c.MetadataLogDir)
 	slices.Sort(dirs)
 	return node{Broker: c, dirs: slices.Compact(dirs), advertised: props["advertised.listeners"],
-		mechanisms: listeners.Mechanisms(parsed)}, nil
+		mechanisms: listeners.Mechanisms(parsed), providers: providers}, nil
 }
 
 func metaFile(dir string) string { return filepath.Join(dir, checkpoint.MetaPropertiesFile) }
