@@ -13,6 +13,7 @@ import (
 	"tidemark/cmd/internal/output/logformat"
 	"tidemark/internal/broker"
 	"tidemark/internal/broker/lifecycle"
+	"tidemark/internal/broker/listeners"
 	"tidemark/internal/broker/peercheck"
 	"tidemark/internal/broker/tiers"
 	"tidemark/internal/config"
@@ -52,6 +53,8 @@ func reportCheck(env *cli.Env, o serveOptions, checked broker.CheckResult, start
 		verdict, status, level = "FAILED: the node would start, but its tiered topics lack a permission", 1, slog.LevelError
 	case errors.Is(startErr, tiers.ErrCredentials):
 		verdict, status, level = "FAILED: the node would start, but has no credentials for its bucket", 1, slog.LevelError
+	case errors.Is(startErr, listeners.ErrCertificate):
+		verdict, status, level = "FAILED: the node would start, but clients would reject its certificate", 1, slog.LevelError
 	case errors.Is(startErr, peercheck.ErrRejected):
 		verdict, status, level = "FAILED: the node would not work with its peers", 1, slog.LevelError
 	case startErr != nil:

@@ -40,8 +40,8 @@ type CheckResult struct {
 // o.FS must be backed by the real file system.
 //
 // If the error wraps lifecycle.ErrNoController, all other checks passed, and Start would wait longer for a controller.
-// If it wraps tiers.ErrCannotList or tiers.ErrCredentials, Start would succeed. If it wraps peercheck.ErrRejected,
-// Start might succeed, but the node could not work with its peers.
+// If it wraps tiers.ErrCannotList, tiers.ErrCredentials or listeners.ErrCertificate, Start would succeed. If it wraps
+// peercheck.ErrRejected, Start might succeed, but the node could not work with its peers.
 func Check(ctx context.Context, o Options) (CheckResult, error) {
 	o = o.withDefaults()
 	log := o.Logger
@@ -76,6 +76,9 @@ func checkOnce(ctx context.Context, p *process) error {
 		ctx, cancel := await.WithLifetime(ctx, p.lifetime)
 		defer cancel()
 		err = b.role.dryRun(ctx, cmp.Or(b.role.check(ctx), ctx.Err()))
+		if err == nil {
+			err = b.base.listeners.CheckCertificates(time.Now())
+		}
 	}
 	return errors.Join(cmp.Or(context.Cause(p.lifetime), err), p.stops.run(context.WithoutCancel(ctx), rollback))
 }

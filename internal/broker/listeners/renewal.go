@@ -17,6 +17,15 @@ import (
 const caAdvice = "Add any intermediate certificates to the keystore. To change the CA, add it to every node's " +
 	"truststore, replace the keystores, and then remove the old CA"
 
+// ErrCertificate marks the errors of [Set.CheckCertificates].
+var ErrCertificate = errors.New("clients would reject the certificate")
+
+var (
+	errNotForServers = errors.New("the certificate is not for servers: it needs the extended key usage serverAuth")
+	errNotForClients = errors.New("the certificate is not for clients, but the node also connects to other nodes with " +
+		"it: it needs the extended key usage clientAuth")
+)
+
 // renewal is the pending change of the stores of a listener, or of the connections to that listener of other nodes.
 type renewal struct {
 	listener string
@@ -131,14 +140,35 @@ func (l *tlsListener) checkCertificate(current, next *keystore.Server) error {
 			"subject alternative names", names, l.advertisedHost)
 	}
 	if current.Loaded().IsForServers() && !next.Loaded().IsForServers() {
-		return errors.New("the certificate is not for servers: it needs the extended key usage serverAuth")
+		return errNotForServers
 	}
 	return current.Loaded().CheckChains(next.Loaded(), time.Now())
+}
+
+// CheckCertificates returns an error if a listener has a certificate that no client accepts. Startup loads it anyway,
+// because the clock may be wrong and the other listeners may work.
+func (s *Set) CheckCertificates(now time.Time) error {
+	s.tls.mu.Lock()
+	defer s.tls.mu.Unlock()
+	for _, l := range s.tls.all {
+		loaded := l.current.Load().Loaded()
+		err := loaded.CheckStarted(now)
+		if !loaded.IsForServers() {
+			err = errNotForServers
+		}
+		if err != nil {
+			return fmt.Errorf("%w of listener %s: %w", ErrCertificate, l.Name, err)
+		}
+	}
+	return nil
 }
 
 // checkOwnHandshake rejects stores with which the node could no longer connect to itself, and so to no node like it.
 func checkOwnHandshake(current, next *keystore.Server) error {
 	if err := tryStores(next, next); err != nil && tryStores(current, current) == nil {
+		if next.RequestsCertificate() && !next.Loaded().IsForClients() {
+			return errNotForClients
+		}
 		return rejectedByItself(err)
 	}
 	return nil

@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"crypto/x509"
 	"encoding/pem"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"tidemark/internal/cluster/peer"
+	"tidemark/internal/config"
 	"tidemark/test/harness/certs"
 	"tidemark/test/harness/must"
 )
@@ -86,6 +88,7 @@ func TestRenewalCannotLockClientsOut(t *testing.T) {
 		{keysKey, "not for the advertised host", issue(func(r *certs.Request) { r.IPAddresses = nil })},
 		{keysKey, "DistinguishedName", ca.Issue(t, "other").KeyStore(t, certs.PEM)},
 		{keysKey, "serverAuth", issue(func(r *certs.Request) { r.ExtKeyUsage = r.ExtKeyUsage[1:] })},
+		{keysKey, "clientAuth", issue(func(r *certs.Request) { r.ExtKeyUsage = r.ExtKeyUsage[:1] })},
 		{trustKey, "was rejected", other.PEM()},
 	} {
 		t.Run(c.failure, func(t *testing.T) {
@@ -143,4 +146,71 @@ func TestTruststoreForClientCertificatesDoesNotJudgeTheKeystore(t *testing.T) {
 	n.replace(keysKey, certs.NewCA(t).Issue(t, "broker").KeyStore(t, certs.PEM))
 	n.replace(trustKey, certs.NewCA(t).PEM())
 	n.logged("reloaded the keystore", 3)
+}
+
+// openWithoutTrust opens a listener that has no truststore.
+func openWithoutTrust(t *testing.T, keys []byte) renewing {
+	props := map[string]string{"listeners": "SSL://127.0.0.1:0", "inter.broker.listener.name": "SSL",
+		"ssl.keystore.type": "PEM", keysKey: certs.File(t, keys)}
+	return renewing{testNode: open(t, props), props: props}
+}
+
+func TestChainsAreJudgedWithoutATruststore(t *testing.T) {
+	t.Parallel()
+	root := certs.NewCA(t)
+	old, next := root.Issue(t, "Old", certs.Authority), root.Issue(t, "Next", certs.Authority)
+	full := old.Issue(t, "broker").KeyStore(t, certs.PEM)
+	alone := withoutChain(next.Issue(t, "broker"))
+	expired := old.Issue(t, "broker", func(r *certs.Request) { r.NotAfter = time.Now().Add(-time.Hour) })
+	future := old.Issue(t, "broker", func(r *certs.Request) { r.NotBefore = time.Now().Add(time.Hour) })
+	sameSubject := func(r *certs.Request) {
+		r.RawSubject, r.DNSNames, r.IPAddresses = expired.RawSubject, expired.DNSNames, expired.IPAddresses
+		r.KeyUsage |= x509.KeyUsageDigitalSignature
+	}
+	for _, c := range []struct {
+		before, after []byte
+		failure       string
+	}{
+		{full, alone, "lacks the certificate of the issuer"},
+		{full, slices.Concat(alone, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: old.Raw})), "Next"},
+		{expired.KeyStore(t, certs.PEM), future.KeyStore(t, certs.PEM), "not valid before"},
+		{full, next.Issue(t, "broker").KeyStore(t, certs.PEM), ""},
+		{full, withoutChain(root.Issue(t, "broker")), ""},
+		{withoutChain(old.Issue(t, "broker")), alone, ""},
+		{full, certs.NewCA(t, sameSubject).KeyStore(t, certs.PEM), ""},
+	} {
+		n := openWithoutTrust(t, c.before)
+		renamed := maps.Clone(n.props)
+		renamed[keysKey] = certs.File(t, c.after)
+		if err := n.CheckChange(must.Value(config.NewNode(renamed)), nil); (err == nil) != (c.failure == "") {
+			t.Errorf("with another file name: got %v, want %q", err, c.failure)
+		}
+		n.replace(keysKey, c.after)
+		if got := n.RenewalFailures()["SSL"]; (got == "") != (c.failure == "") || !strings.Contains(got, c.failure) {
+			t.Errorf("got %q, want %q", got, c.failure)
+		}
+	}
+}
+
+func TestCheckRejectsCertificatesThatNoClientAccepts(t *testing.T) {
+	t.Parallel()
+	for want, change := range map[string]func(*certs.Request){
+		"not valid before": func(r *certs.Request) { r.NotBefore = time.Now().Add(time.Hour) },
+		"serverAuth":       func(r *certs.Request) { r.ExtKeyUsage = r.ExtKeyUsage[1:] },
+	} {
+		n := openWithoutTrust(t, certs.NewCA(t).Issue(t, "broker", change).KeyStore(t, certs.PEM))
+		if err := n.CheckCertificates(time.Now()); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestIncompleteTruststoreIsNamed(t *testing.T) {
+	t.Parallel()
+	ca := certs.NewCA(t)
+	own := ca.Issue(t, "broker")
+	n := openRenewing(t, ca, own)
+	n.replace(trustKey, ca.PEM()[:100])
+	n.expect(own, "SSL truststore")
+	n.logged("backslash", 0)
 }

@@ -48,31 +48,79 @@ func (l Loaded) SameChains(other Loaded) bool {
 	})
 }
 
-// CheckChains returns an error if next has a chain that peers would reject whichever CAs they trust. If l has expired,
-// any replacement is as good.
+// CheckChains returns an error if next has a chain that the peers which accept l would reject.
 func (l Loaded) CheckChains(next Loaded, now time.Time) error {
 	previous := slices.Concat(l.chains...)
-	if slices.ContainsFunc(l.chains, func(chain []*x509.Certificate) bool { return now.After(chain[0].NotAfter) }) {
-		return nil
-	}
 	for _, c := range slices.Concat(next.chains...) {
-		name := DescribeName(c.Subject)
 		switch {
 		case slices.ContainsFunc(previous, c.Equal):
 		case now.After(c.NotAfter):
-			return fmt.Errorf("the certificate %q expired at %s: renew it", name, c.NotAfter.Format(time.RFC3339))
+			return fmt.Errorf("the certificate %q expired at %s: renew it", DescribeName(c.Subject),
+				c.NotAfter.Format(time.RFC3339))
 		case now.Before(c.NotBefore):
-			return fmt.Errorf("the certificate %q is not valid before %s: wait until then, or check the clocks", name,
-				c.NotBefore.Format(time.RFC3339))
+			return notValidYet(c)
 		}
 	}
 	for _, chain := range next.chains {
-		isIntermediate := func(c *x509.Certificate) bool {
-			return bytes.Equal(c.RawSubject, chain[0].RawIssuer) && !bytes.Equal(c.RawSubject, c.RawIssuer)
+		if err := l.checkIssuer(chain, next, now); err != nil {
+			return err
 		}
-		if len(chain) == 1 && slices.ContainsFunc(previous, isIntermediate) {
-			return fmt.Errorf("the keystore lacks the intermediate certificate %q, which the previous one has: add it "+
-				"to the chain", DescribeName(chain[0].Issuer))
+	}
+	return nil
+}
+
+func notValidYet(c *x509.Certificate) error {
+	return fmt.Errorf("the certificate %q is not valid before %s: wait until then, or check the clocks",
+		DescribeName(c.Subject), c.NotBefore.Format(time.RFC3339))
+}
+
+// checkIssuer returns an error if a chain of next lacks the issuer of its leaf, and peers probably lack it too.
+func (l Loaded) checkIssuer(chain []*x509.Certificate, next Loaded, now time.Time) error {
+	leaf, issuer := chain[0], DescribeName(chain[0].Issuer)
+	var intermediates, roots []*x509.Certificate
+	for _, previous := range l.chains {
+		if bytes.Equal(previous[0].RawIssuer, leaf.RawIssuer) && !hasIssuer(previous, previous[0]) {
+			return nil // peers did not need this issuer before either
+		}
+		for _, c := range previous[1:] {
+			if bytes.Equal(c.RawSubject, c.RawIssuer) {
+				roots = append(roots, c)
+			} else {
+				intermediates = append(intermediates, c)
+			}
+		}
+	}
+	isTrustedBy := func(other Loaded) bool {
+		return Loaded{chains: [][]*x509.Certificate{chain}}.TrustedBy(other, now) == nil
+	}
+	switch {
+	case hasIssuer(chain, leaf): // or is self-signed
+	case hasIssuer(intermediates, leaf):
+		return fmt.Errorf("the keystore lacks the intermediate certificate %q, which the previous one has: add it to "+
+			"the chain", issuer)
+	case len(chain) > 1:
+		return fmt.Errorf("the chain continues with %q, which has not issued the certificate: replace it with the "+
+			"certificate of %q", DescribeName(chain[1].Subject), issuer)
+	case intermediates != nil && !hasIssuer(roots, leaf) && !isTrustedBy(l) && !isTrustedBy(next):
+		return fmt.Errorf("the keystore lacks the certificate of the issuer %q, whereas the previous one has an "+
+			"intermediate certificate: add the issuer to the chain, even if it is a root CA", issuer)
+	}
+	return nil
+}
+
+// hasIssuer reports whether one of the candidates has signed c.
+func hasIssuer(candidates []*x509.Certificate, c *x509.Certificate) bool {
+	return slices.ContainsFunc(candidates, func(issuer *x509.Certificate) bool {
+		return nameKey(issuer.RawSubject) == nameKey(c.RawIssuer) &&
+			issuer.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) == nil
+	})
+}
+
+// CheckStarted returns an error if a certificate of the keystore is not valid yet.
+func (l Loaded) CheckStarted(now time.Time) error {
+	for _, chain := range l.chains {
+		if now.Before(chain[0].NotBefore) {
+			return notValidYet(chain[0])
 		}
 	}
 	return nil
@@ -94,6 +142,11 @@ func (l Loaded) TrustedBy(other Loaded, now time.Time) error {
 // IsForServers reports whether a certificate of the keystore may be used by a server.
 func (l Loaded) IsForServers() bool {
 	return slices.ContainsFunc(l.chains, func(chain []*x509.Certificate) bool { return asServer.check(chain[0]) == nil })
+}
+
+// IsForClients reports whether a certificate of the keystore may be used by a client.
+func (l Loaded) IsForClients() bool {
+	return slices.ContainsFunc(l.chains, func(chain []*x509.Certificate) bool { return asClient.check(chain[0]) == nil })
 }
 
 // HasSources reports whether the settings refer to the same files and PEM texts as those of the listener.

@@ -17,6 +17,8 @@ const (
 	pemAlias = "kafka" // the name that Kafka gives a PEM key in its messages
 )
 
+var errNoEnd = errors.New("a PEM block is incomplete: it has no END line")
+
 // isPEM reports whether data is PEM text. A zero byte rules that out, because an alias in a binary store could contain
 // the PEM marker.
 func isPEM(data []byte) bool {
@@ -51,7 +53,7 @@ func parsePEM(text string, work *iterationBudget) (*store, error) {
 func parseBlock(text string) (*pem.Block, error) {
 	text, _, complete := strings.Cut(text, pemEnd)
 	if !complete {
-		return nil, errors.New("a PEM block has no END line; in a properties file, end each of its lines with a backslash")
+		return nil, errNoEnd
 	}
 	label, body, _ := strings.Cut(text, "-")
 	block := &pem.Block{Type: strings.Join(strings.Fields(label), " "), Headers: map[string]string{}}

@@ -38,7 +38,7 @@ func TestListenerSettings(t *testing.T) {
 		"set without a truststore": {clientAuth, "requested",
 			trustStoreLocation, "", trustStorePassword, ""},
 		"[the truststore is unusable":   {trustStoreLocation, noTrust},
-		"error: Failed to load SSL key": {trustStoreLocation, noTrust, clientAuth, "required"},
+		"error: Failed to load SSL tru": {trustStoreLocation, noTrust, clientAuth, "required"},
 	} {
 		s, err := NewServer(settingsOf(props, changes...), os.ReadFile, time.Now)
 		got := fmt.Sprint("error: ", err)
