@@ -75,6 +75,7 @@ func notValidYet(c *x509.Certificate) error {
 }
 
 // checkIssuer returns an error if a chain of next lacks the issuer of its leaf, and peers probably lack it too.
+// Loading has already dropped the certificates that do not belong to the chain.
 func (l Loaded) checkIssuer(chain []*x509.Certificate, next Loaded, now time.Time) error {
 	leaf, issuer := chain[0], DescribeName(chain[0].Issuer)
 	var intermediates, roots []*x509.Certificate
@@ -98,9 +99,6 @@ func (l Loaded) checkIssuer(chain []*x509.Certificate, next Loaded, now time.Tim
 	case hasIssuer(intermediates, leaf):
 		return fmt.Errorf("the keystore lacks the intermediate certificate %q, which the previous one has: add it to "+
 			"the chain", issuer)
-	case len(chain) > 1:
-		return fmt.Errorf("the chain continues with %q, which has not issued the certificate: replace it with the "+
-			"certificate of %q", DescribeName(chain[1].Subject), issuer)
 	case intermediates != nil && !hasIssuer(roots, leaf) && !isTrustedBy(l) && !isTrustedBy(next):
 		return fmt.Errorf("the keystore lacks the certificate of the issuer %q, whereas the previous one has an "+
 			"intermediate certificate: add the issuer to the chain, even if it is a root CA", issuer)
@@ -108,12 +106,8 @@ func (l Loaded) checkIssuer(chain []*x509.Certificate, next Loaded, now time.Tim
 	return nil
 }
 
-// hasIssuer reports whether one of the candidates has signed c.
 func hasIssuer(candidates []*x509.Certificate, c *x509.Certificate) bool {
-	return slices.ContainsFunc(candidates, func(issuer *x509.Certificate) bool {
-		return nameKey(issuer.RawSubject) == nameKey(c.RawIssuer) &&
-			issuer.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) == nil
-	})
+	return slices.ContainsFunc(candidates, func(issuer *x509.Certificate) bool { return issued(issuer, c) })
 }
 
 // CheckStarted returns an error if a certificate of the keystore is not valid yet.
