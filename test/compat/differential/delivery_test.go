@@ -297,9 +297,10 @@ func (q *queue) readStored(s *side) (list []string) {
 // sameOnDisk compares the stored records of partition 0. Kafka answers some requests before it has written.
 func (q *queue) sameOnDisk() {
 	q.t.Helper()
-	own := func() []string { return withoutChosenStarts(q.stored(q.sides[1])) }
-	q.awaitKafka(func() bool { return q.differs || len(q.stored(q.sides[0])) >= len(own()) })
-	kafka, tidemark := append(q.stored(q.sides[0]), "no more"), append(own(), "no more")
+	// Kafka has Tidemark's records too, once the servers have swapped their directories.
+	of := func(side int) []string { return withoutChosenStarts(q.stored(q.sides[side])) }
+	q.awaitKafka(func() bool { return q.differs || len(of(0)) >= len(of(1)) })
+	kafka, tidemark := append(of(0), "no more"), append(of(1), "no more")
 	if q.KafkaBefore("4.4") && !pair.Twin() {
 		alignCompleteCounts(kafka)
 	}
