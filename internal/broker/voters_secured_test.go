@@ -240,8 +240,9 @@ func TestUsersOfBrokersCannotBeDeleted(t *testing.T) {
 // Two of three voters must start with the stored value, or there would be no quorum to delete it.
 func TestVotersWaitForTheDeletionOfAnUnusableStoredConfig(t *testing.T) {
 	t.Parallel()
-	for _, listener := range []string{"client", "controller"} {
-		t.Run(listener, func(t *testing.T) {
+	for _, suffix := range []string{"client.ssl.key.password", "controller.ssl.key.password",
+		"client.ssl.keystore.location"} {
+		t.Run(suffix, func(t *testing.T) {
 			t.Parallel()
 			brokertest.Simulate(t, func(t *testing.T) {
 				ca := certs.NewCA(t)
@@ -254,7 +255,7 @@ func TestVotersWaitForTheDeletionOfAnUnusableStoredConfig(t *testing.T) {
 					n.Properties["listeners"] += ",CLIENT://127.0.0.1:0"
 				}
 				nodes.Start()
-				key := "listener.name." + listener + ".ssl.key.password"
+				key := "listener.name." + suffix
 				dialer := peer.Dialer{Clock: time.Now, Network: brokertest.NetworkOf(t),
 					TLS: func(string) *tls.Config { return ca.ClientConfig(nil) }}
 				alter := func(node string, op kmsg.IncrementalAlterConfigOp, value *string) {
@@ -272,8 +273,13 @@ func TestVotersWaitForTheDeletionOfAnUnusableStoredConfig(t *testing.T) {
 					})
 				}
 				secret := certs.File(t, []byte("key=pw"))
-				alter("0", kmsg.IncrementalAlterConfigOpSet, new("${file:"+secret+":key}"))
-				alter("1", kmsg.IncrementalAlterConfigOpSet, new("${file:"+secret+":key}"))
+				value := "${file:" + secret + ":key}"
+				if strings.HasSuffix(key, ".location") {
+					secret = certs.File(t, must.Value(os.ReadFile(props["ssl.keystore.location"])))
+					value = secret
+				}
+				alter("0", kmsg.IncrementalAlterConfigOpSet, &value)
+				alter("1", kmsg.IncrementalAlterConfigOpSet, &value)
 				nodes.Create("a")
 				nodes.Stop()
 				must.Succeed(t, os.Remove(secret))

@@ -207,7 +207,7 @@ var directoryRefusals = []refusal{
 			Name:  settings.TieredKey,
 			Value: new("true")})
 	}, "tiered storage"},
-	{"stored keystore", "sc", true, func(a *attempt) {
+	{"stored keystore", "s", true, func(a *attempt) {
 		a.addListener("SSL://127.0.0.1:0")
 		for key, value := range map[string]string{"location": a.root + "/stored.p12", "password": "secret"} {
 			a.appendRecord(&metadata.ConfigRecord{ResourceType: metadata.ResourceBroker, ResourceName: "1",
