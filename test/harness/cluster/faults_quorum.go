@@ -17,7 +17,8 @@ var CombinedFaults = []Fault{KillOne, stopOne, pauseOne, isolateOne, killTwo, pa
 	{Name: "partition from one controller", runningLeader: otherBroker,
 		applies: func(n *Node) bool { return !n.isOnlyController() },
 		begin: func(s *injection) {
-			other := pick(s.rng, s.Cluster.Others(s.node))
+			// The running leader must reach the controller, or it is fenced and loses records, as in Kafka.
+			other := pick(s.rng, s.Cluster.Others(s.node, otherBroker(s)))
 			s.Cluster.BlockQuorum(s.node, other)
 			s.Cluster.BlockQuorum(other, s.node)
 		}},
