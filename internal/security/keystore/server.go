@@ -61,7 +61,7 @@ func (s *Server) configureClientAuth() error {
 		s.warn("the truststore is unusable, but the listener does not need it: %v", err)
 	case err != nil:
 		return err
-	case s.trust == nil && asks:
+	case s.trust == nil && asks && len(s.identities) > 0: // a missing keystore is the more basic mistake
 		return fmt.Errorf("%s is set without a truststore, so the client certificates of every public CA would be "+
 			"accepted: set %s to a file with your clients' CAs", clientAuth, trustStoreLocation)
 	}

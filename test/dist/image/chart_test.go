@@ -169,7 +169,7 @@ config:
   log.retention.bytes: "9223372036854775807"
   log.cleaner.min.cleanable.ratio: 0.25
   auto.create.topics.enable: false
-  broker.rack: "$(NODES) $$ ${HOME} {{ .x }} \\n \\ \"ü€🔑\" #:=\nnum.partitions=5"
+  broker.rack: "$(NODES) $$ $HOME {HOME} {{ .x }} \\n \\ \"ü€🔑\" #:=\nnum.partitions=5"
 `
 	k := cluster.newKubelet(t, "1.release-with-the-longest-name-that-helm-can-accept0")
 	k.install(values)
@@ -179,7 +179,7 @@ config:
 	mentions(t, p.tool("kafka-configs --describe --all --broker 0"), " log.retention.ms=604800000 ", " num.partitions=1 ",
 		" log.retention.bytes=9223372036854775807 ", " log.cleaner.min.cleanable.ratio=0.25 ",
 		" auto.create.topics.enable=false ",
-		" broker.rack=$(NODES) $$ ${HOME} {{ .x }} \\n \\ \"ü€🔑\" #:=\nnum.partitions=5 ")
+		" broker.rack=$(NODES) $$ $HOME {HOME} {{ .x }} \\n \\ \"ü€🔑\" #:=\nnum.partitions=5 ")
 	mentions(t, p.output(), `"level":"INFO"`)
 	mentions(t, p.shell("id -u; touch /opt/kafka/x 2>&1; tidemark why 2>&1"), "1000\n", "Read-only file system")
 	client := k.client(kgo.SeedBrokers(strings.TrimSuffix(p.Spec.Subdomain, "-nodes") + "." + k.domain() + ":9092"))
