@@ -15,6 +15,7 @@ import (
 const (
 	figuresFile    = "test/bench/bench.json"
 	headlineFile   = "test/bench/headline.json"
+	defaultsFile   = "test/bench/defaults.json"
 	patternsFile   = "test/bench/patterns.json"
 	productionFile = "test/bench/production.json"
 )

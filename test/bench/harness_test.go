@@ -118,7 +118,7 @@ func TestPage(t *testing.T) {
 		d := read(file)
 		manual.Section(t, repo.Path(benchpage.Results), block, d.Block(tables(d)), *rewriteFlag)
 	}
-	for _, s := range []suite{headlineSuite, patternSuite} {
+	for _, s := range []suite{headlineSuite, defaultsSuite, patternSuite} {
 		check(s.block, s.file, s.text)
 	}
 	check("production", productionFile, (*document).productionBlock)
@@ -128,7 +128,7 @@ func TestPage(t *testing.T) {
 
 func TestWorkloadNamesAreUnique(t *testing.T) {
 	seen := map[string]bool{}
-	for _, w := range slices.Concat(headlineSuite.workloads, patternSuite.workloads) {
+	for _, w := range slices.Concat(headlineSuite.workloads, defaultsSuite.workloads, patternSuite.workloads) {
 		if seen[w.name] {
 			t.Errorf("two workloads are named %s", w.name)
 		}

@@ -50,8 +50,6 @@ var headlineSuite = suite{"Headline", "headline", headlineFile, []workload{
 		{"Compacting 128 MiB of zstd batches: CPU, ms", cpuMillis}}},
 	{"first-lookup", (*headline).firstLookUp, false, []headlineRow{
 		{"First timestamp lookup in Kafka's files: CPU, ms", cpuMillis}}},
-	{"defaults", (*headline).ownDefaults, true, []headlineRow{
-		{"Default configs, with which **only Tidemark syncs**: batches/s", perSecond}}},
 	{"first-fetch", (*headline).firstFetch, true, []headlineRow{
 		{"First fetch after a clean restart: MB read", readMB},
 		{"The same with `read_committed`: MB read", committedReadMB}}},

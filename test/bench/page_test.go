@@ -96,9 +96,9 @@ func TestMedianAndRange(t *testing.T) {
 
 // blocks are those that "make bench-page" writes, in the order of the page.
 var blocks = []string{
-	"headline", "patterns", "growth", "lookups", "security", "share", "slow-disk", "slow-link", "production", "failover",
-	"overload", "idle", "remote-requests", "remote-reset", "remote-catalog", "remote-link", "remote-memory", "search",
-	"scans", "backup", "restore",
+	"headline", "defaults", "patterns", "growth", "lookups", "security", "share", "slow-disk", "slow-link", "production",
+	"failover", "overload", "idle", "remote-requests", "remote-reset", "remote-catalog", "remote-link", "remote-memory",
+	"search", "scans", "backup", "restore",
 }
 
 // Publishing every block must leave no older figure or Kafka version on the pages or in the README's table.

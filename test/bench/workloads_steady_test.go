@@ -37,16 +37,6 @@ func (h *headline) fsyncMany() experiment {
 	return h.saturated(t, producers, func() figures { return h.fsyncBound(t, producers) })
 }
 
-// ownDefaults is fsyncOne without a flush config, so that only Tidemark syncs.
-func (h *headline) ownDefaults() experiment {
-	const producers = 32
-	h.replaceBrokers(tidemarkWithOwnDefaults, steadySettings)
-	t := traffic{h.newTopic(1), h.orders(variants, 16<<10, record.None), 1}
-	e := h.saturated(t, producers, nil)
-	h.warmUpBoth(e, *warmFlag/3)
-	return e
-}
-
 func (h *headline) recompress() experiment {
 	t := traffic{h.newTopic(4, "compression.type", "zstd"), h.orders(variants, 256<<10, record.LZ4), 1}
 	return h.saturated(t, 4, func() figures { return figures{cpuEach: h.codecMicros(t.batches, record.Zstd, 1)} })

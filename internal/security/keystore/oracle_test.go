@@ -69,7 +69,9 @@ func compareWithKafka(t *testing.T, questions []question, results []string) {
 	wrong := 0
 	for i, q := range questions {
 		kafka := results[i]
-		if kafka != q.ours && (q.ours != rejected || !strings.HasPrefix(kafka, rejected)) {
+		// Kafka also calls a truststore that it cannot load a keystore.
+		if kafka != strings.Replace(q.ours, "SSL truststore ", "SSL keystore ", 1) && kafka != q.ours &&
+			(q.ours != rejected || !strings.HasPrefix(kafka, rejected)) {
 			t.Errorf("%.300q\nKafka:    %q\nTidemark: %q", q.fields, kafka, q.ours)
 			if wrong++; wrong == 20 {
 				break
