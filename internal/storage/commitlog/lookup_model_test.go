@@ -387,6 +387,12 @@ func (m *lookupModel) readOffline() {
 
 func (m *lookupModel) restart() {
 	m.histories.of(m.log.ActiveBaseOffset()).unclean = true // it gets no seal, even if the next startup rolls it
+	// A startup that settles undecided offsets rewrites transaction indexes, which outdates their seals.
+	if len(m.log.undecided()) > 0 {
+		for _, s := range m.truth.segments {
+			m.histories.of(s.base).unclean = true
+		}
+	}
 	must.Succeed(m.t, m.close())
 	m.did("stop")
 	m.corruptFiles()
