@@ -75,8 +75,7 @@ func TestCheckVerifiesHowABrokerConnects(t *testing.T) {
 				"no PLAIN user node, as which broker 7", users)
 			wrongHost := keystore(ca, func(r *certs.Request) { r.DNSNames = []string{"other.test"} })
 			expectCheck(t, o, props{prefix + "ssl.keystore.location": wrongHost}, 1, "broker 7 would not connect")
-			plaintext := props{protocolMap: "PLAINTEXT:PLAINTEXT,INTERNAL:SASL_SSL,CONTROLLER:PLAINTEXT"}
-			expectCheck(t, o, plaintext, 1, "connects to listener CONTROLLER with another security protocol")
+			expectCheck(t, o, plaintextController, 1, "connects to listener CONTROLLER with another security protocol")
 		})
 	}
 }
@@ -126,7 +125,6 @@ func TestCheckOfASoleDedicatedController(t *testing.T) {
 		defer brokertest.Stop(t, must.Value(brokertest.TryStart(t, newBrokerOf(t, n.Options))))
 		time.Sleep(time.Second)
 		expectCheck(t, n.Options, nil, 0, "not checked: whether broker 7 can connect", "has stopped\n")
-		expectCheck(t, n.Options, props{protocolMap: "INTERNAL:SASL_SSL,CONTROLLER:PLAINTEXT"}, 0, mayRejectPeers,
-			"broker 7 must change it too")
+		expectCheck(t, n.Options, plaintextController, 0, mayRejectPeers, "broker 7 must change it too")
 	})
 }

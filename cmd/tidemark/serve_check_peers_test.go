@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
 	"os"
 	"strings"
 	"testing"
@@ -35,6 +36,10 @@ const (
 	peersNotReached = "WARNING: peers not reached"
 	mayRejectPeers  = "WARNING: this node may reject its peers"
 )
+
+// plaintextController changes the controller listener of [securedTrio] to PLAINTEXT.
+var plaintextController = props{protocolMap: "PLAINTEXT:PLAINTEXT,INTERNAL:SASL_SSL,CONTROLLER:PLAINTEXT",
+	"listener.name.controller.ssl.client.auth": ""}
 
 func scramLogin(user, password string) string {
 	return fmt.Sprintf("org.apache.kafka.common.security.scram.ScramLoginModule required username=%q password=%q;", user,
@@ -101,8 +106,7 @@ func expectMistakesToFail(t *testing.T, ca *certs.Certificate, o broker.Options)
 		"super.users")
 	expectCheck(t, o, other.Settings(t, certs.PEM, nil), 1, voter, "ssl.truststore.location")
 	expectCheck(t, o, ca.Settings(t, certs.PEM, other.Issue(t, "node")), 1, voter, "ssl.keystore.location")
-	expectCheck(t, o, props{protocolMap: "PLAINTEXT:PLAINTEXT,INTERNAL:SASL_SSL,CONTROLLER:PLAINTEXT"}, 1, voter,
-		"CONTROLLER in "+protocolMap)
+	expectCheck(t, o, plaintextController, 1, voter, "CONTROLLER in "+protocolMap)
 	expectCheck(t, o, props{"sasl.mechanism.controller.protocol": "SCRAM-SHA-512",
 		"listener.name.controller.sasl.enabled.mechanisms":        "SCRAM-SHA-512",
 		"listener.name.controller.scram-sha-512.sasl.jaas.config": scramLogin("node", "s3cret")}, 1, voter,
@@ -366,20 +370,24 @@ func TestCheckPeersDuringASwitchToSecureListeners(t *testing.T) {
 
 func TestWhyOnARejectedVoter(t *testing.T) {
 	brokertest.Simulate(t, func(t *testing.T) {
+		const token = "0123456789abcdef"
 		nodes := securedTrio(t, certs.NewCA(t))
+		nodes[0].Properties[brokertest.AdminTokenKey] = certs.File(t, []byte(token))
 		nodes.Start()
 		n, o := nodes[0], nodes[0].Options
 		for reason, mistake := range map[string]props{
 			"SASL_AUTHENTICATION_FAILED": {controllerLogin: scramLogin("node", "x")},
 			"TLS handshake":              certs.NewCA(t).Settings(t, certs.PEM, nil),
-			"security protocol":          {protocolMap: "PLAINTEXT:PLAINTEXT,INTERNAL:SASL_SSL,CONTROLLER:PLAINTEXT"},
+			"security protocol":          plaintextController,
 			"refused":                    {staticVoters: wrongPorts},
 		} {
 			n.Stop()
 			n.Options = changed(o, mistake)
 			n.Launch()
 			time.Sleep(5 * time.Second)
-			response := must.Value(brokertest.HTTPClient(t).Get("http://127.0.0.1:9200/why"))
+			request := must.Value(http.NewRequestWithContext(t.Context(), http.MethodGet, "http://127.0.0.1:9200/why", nil))
+			request.Header.Set("Authorization", "Bearer "+token)
+			response := must.Value(brokertest.HTTPClient(t).Do(request))
 			report := string(must.Value(io.ReadAll(response.Body)))
 			must.Succeed(t, response.Body.Close())
 			if !strings.Contains(report, reason) || !strings.Contains(report, "may have a quorum without this node") ||

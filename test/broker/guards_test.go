@@ -76,7 +76,8 @@ func TestSecureListenersNeedTheirSettings(t *testing.T) {
 func TestStoredGuardsKeepFromStarting(t *testing.T) {
 	dir := t.TempDir()
 	const key = "listener.name.x.plain.sasl.login.class"
-	b := brokertest.Start(t, dir, map[string]string{"tidemark.without.guards": key})
+	// A broker stores a SASL config only if it already runs with that value.
+	b := brokertest.Start(t, dir, map[string]string{"tidemark.without.guards": key, key: "a.B"})
 	admin := kadm.NewClient(brokertest.Client(t, b))
 	set := []kadm.AlterConfig{{Op: kadm.SetConfig, Name: key, Value: new("a.B")}}
 	if r, err := admin.AlterBrokerConfigs(t.Context(), set, 1); err != nil || r[0].Err != nil {

@@ -65,13 +65,10 @@ func (s *Set) withdrawnFrom(l *Listener, next *config.Node) map[access]error {
 		if !enabled || slices.ContainsFunc(admissionKeys[offer.Name], differs) {
 			denied[access{l.Name, offer.Name, ""}] = errWithdrawn
 		}
-		if running, isPlain := offer.Mechanism.(plainUsers); isPlain && differs(config.JAASKey) {
+		if offer.Name == "PLAIN" && differs(config.JAASKey) {
 			modules, _ := s.jaasModules(next, l.Name, offer.Name) // an invalid config admits nobody
-			kept := plainPasswords(modules)
-			for user, password := range running.passwords {
-				if kept[user] != password {
-					denied[access{l.Name, offer.Name, user}] = errWithdrawn
-				}
+			for _, user := range sasl.ChangedPlainUsers(offer.Mechanism, plainPasswords(modules)) {
+				denied[access{l.Name, offer.Name, user}] = errWithdrawn
 			}
 		}
 	}

@@ -52,8 +52,7 @@ func (m mechanisms) setUp(name string, settings config.ListenerSettings,
 	modules []jaas.Module) (sasl.Mechanism, error) {
 	switch name {
 	case "PLAIN":
-		passwords := plainPasswords(modules)
-		return plainUsers{sasl.Plain(passwords), passwords}, nil
+		return sasl.Plain(plainPasswords(modules)), nil
 	case "SCRAM-SHA-256":
 		return m.users.scram(sasl.ScramSHA256), nil
 	case "SCRAM-SHA-512":
@@ -64,10 +63,4 @@ func (m mechanisms) setUp(name string, settings config.ListenerSettings,
 		return m.gssapi(settings, modules)
 	}
 	return nil, fmt.Errorf("not supported: remove it from %s", settings.Key(config.MechanismsKey))
-}
-
-// plainUsers is the PLAIN mechanism, with the passwords that it was set up with.
-type plainUsers struct {
-	sasl.Mechanism
-	passwords map[string]string
 }

@@ -27,6 +27,17 @@ func LacksPlainUser(m Mechanism, user string) bool {
 	return isPlain && !known
 }
 
+// ChangedPlainUsers returns the users of the mechanism PLAIN for whom passwords has another password, or none.
+func ChangedPlainUsers(m Mechanism, passwords map[string]string) (users []string) {
+	p, _ := m.(plain)
+	for user, sum := range p {
+		if password, kept := passwords[user]; !kept || sha256.Sum256([]byte(password)) != sum {
+			users = append(users, user)
+		}
+	}
+	return users
+}
+
 // Start implements [Mechanism].
 func (p plain) Start() Exchange { return p }
 
