@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/test/harness/certs"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/simnet"
 )
@@ -19,7 +20,8 @@ func TestConsumers(t *testing.T) {
 	t.Parallel()
 	simnet.Run(t, func(t *testing.T, nw *simnet.Network) {
 		n := startBroker(t, nw, roomyDisk, "offsets.topic.num.partitions=3", "allow.everyone.if.no.acl.found=true",
-			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+			"tidemark.admin.token.file="+certs.File(t, []byte(adminToken)))
 		var reports []report
 		for _, reproduce := range []func(*testing.T, *server) report{allIsRead, consumerDroppedOut, commitOneShort,
 			filteredRecordsNotCommitted, offsetCompactedAway, sharedGroupID, onlyPartitionZero, startAtTheEnd,

@@ -35,6 +35,9 @@ type server struct {
 // adminAddr is on the node's own host, because only that may ask for /why without a token.
 const adminAddr = "127.0.0.1:9464"
 
+// adminToken is what a node with an authorizer needs for /why. The others ignore it.
+const adminToken = "0123456789abcdef"
+
 // launch starts a node on the host "node" + id, and does not wait for it. The settings have the form key=value.
 func launch(t *testing.T, nw *simnet.Network, id int, diskBytes int64, settings ...string) *server {
 	n := &server{Node: node.Simulated(t, nw.Host(fmt.Sprint("node", id)),

@@ -95,7 +95,10 @@ func check(t *testing.T, n *server, reports ...report) {
 
 func ask(t *testing.T, n *server, q why.Question) (answer []statement, body []byte) {
 	client := http.Client{Transport: &http.Transport{DialContext: n.Host.NewProcess().DialContext}}
-	response, err := client.Get("http://" + adminAddr + "/why?" + q.Query())
+	request := must.Value(http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+adminAddr+"/why?"+q.Query(),
+		nil))
+	request.Header.Set("Authorization", "Bearer "+adminToken)
+	response, err := client.Do(request)
 	must.Succeed(t, err)
 	defer response.Body.Close()
 	body = must.Value(io.ReadAll(response.Body))
