@@ -72,6 +72,11 @@ func (j *journey) createCluster() {
 	}
 	j.follow("cluster.md", "Create the certificates")
 	j.onVoters("cluster.md", "1.")
+	if *upgradeFrom != "" { // the guide of 0.7.0 sets these, because they are not its defaults
+		for _, m := range j.voters {
+			m.configure("default.replication.factor=3\nmin.insync.replicas=2\n")
+		}
+	}
 	j.startCluster()
 	j.follow("cluster.md", "3.", "Check the cluster", "Grant permissions")
 	j.follow("migrate.md", "Choose a migration path")
