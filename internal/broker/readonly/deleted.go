@@ -9,9 +9,11 @@ import (
 	"slices"
 
 	"tidemark/internal/kafka"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/logdir"
 	"tidemark/vfs"
 )
 
@@ -67,6 +69,9 @@ func (f *Inventory) addDeleted(partitionDirs []layout.Location) error {
 			if err := f.addPartitionDir(r.Path, r.Location); err != nil {
 				return err
 			}
+			if err := f.markStart(r); err != nil {
+				f.log.Warn("cannot find the log start offset of a deleted partition", "folder", r.Path, "error", err)
+			}
 			f.log.Info("serving a deleted partition", "partition", tp.String(), "folder", r.Path, "end_offset", r.end)
 		}
 		if name != t.name {
@@ -75,6 +80,15 @@ func (f *Inventory) addDeleted(partitionDirs []layout.Location) error {
 		}
 	}
 	return nil
+}
+
+// markStart hides the records that DeleteRecords has removed. The marker stays in memory.
+func (f *Inventory) markStart(r deletedReplica) error {
+	start, err := target.DeletedStart(f.fs, r.Path)
+	if err != nil || start <= r.start {
+		return err
+	}
+	return logdir.MarkStart(f.fs, r.Path, start)
 }
 
 // groupDeleted returns the topics in the order in which they were last written.

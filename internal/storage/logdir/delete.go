@@ -75,6 +75,7 @@ func (m *Manager) detach(tp kafka.TopicPartition) (*directory, error) {
 
 // discard closes a detached log, renames its directory to -delete and schedules the removal.
 func (m *Manager) discard(tp kafka.TopicPartition, e *entry) error {
+	start, firstBase := e.log.StartOffset(), e.log.FirstBaseOffset()
 	// Close before renaming. Otherwise a background flush would miss its files and take the directory offline.
 	if err := e.log.Abandon(); err != nil {
 		m.opts.Logger.Warn("cannot close the log of a deleted partition", "partition", tp.String(), "error", err)
@@ -86,6 +87,11 @@ func (m *Manager) discard(tp kafka.TopicPartition, e *entry) error {
 		return &OfflineError{Dir: e.dir.path, Cause: err}
 	}
 	e.log.SetDir(renamed.path())
+	if start > firstBase { // otherwise a restore of this directory would bring deleted records back
+		if err := MarkStart(e.dir.fs, renamed.path(), start); err != nil {
+			m.opts.Logger.Warn("cannot save the log start offset of a deleted partition", "partition", tp.String(), "error", err)
+		}
+	}
 	m.keepDeleted(renamed, 0)
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"io/fs"
 	"math"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
@@ -15,6 +17,11 @@ import (
 // correctCheckpoints compares the checkpoints of a log directory with its partition directories. Call it before the
 // logs are opened.
 func (m *Manager) correctCheckpoints(d *directory, partitionDirs []foundDir) error {
+	if d.clean.Found && m.opts.ReadOnly != nil { // no checkpoint describes the deleted partitions that it serves
+		return m.applyStartMarkers(d, slices.DeleteFunc(slices.Clone(partitionDirs), func(f foundDir) bool {
+			return !strings.HasSuffix(f.partitionDir, string(layout.Deleted))
+		}))
+	}
 	if d.clean.Found {
 		return nil // a clean shutdown rewrites all entries
 	}
@@ -90,7 +97,7 @@ func OwnStartOffset(fsys vfs.FS, logDir, partitionDir string, checkpointed int64
 			checkpointed = own
 		}
 	}
-	return max(checkpointed, markedStart(fsys, partitionDir))
+	return max(checkpointed, MarkedStart(fsys, partitionDir))
 }
 
 // StartsInTier reports whether a log begins in remote storage, for callers that do not have the topic's configs. Only

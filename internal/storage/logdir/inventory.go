@@ -117,7 +117,7 @@ func (v *Inventory) Check(e ExpectedLog) error {
 	known := state.Log(f.tp)
 	known.Tiered = e.Tiered
 	if !known.Clean && !e.Sole {
-		known.StartOffset = max(known.StartOffset, markedStart(f.dir.fs, f.path()))
+		known.StartOffset = max(known.StartOffset, MarkedStart(f.dir.fs, f.path()))
 	}
 	return commitlog.CheckIntact(commitlog.Options{FS: f.dir.fs, Dir: f.path(), Topic: f.tp.Topic,
 		Partition: f.tp.Partition, Config: commitlog.DefaultConfig(), Sole: e.Sole}, known)

@@ -14,7 +14,8 @@ import (
 
 // DeleteRecords must work on a full disk, where the checkpoint cannot be written. A start marker then replaces the
 // partition's entry: an empty file in its partition directory, with the log start offset in the name. It needs no data
-// block. The next checkpoint removes it.
+// block. The next checkpoint removes it. A deleted partition loses its entry too, so it gets a marker for the tools
+// that restore it.
 
 // startMarkers holds the paths of the start markers in a log directory.
 type startMarkers []string
@@ -59,9 +60,23 @@ func readStartMarkers(fsys vfs.FS, partitionDir string) (m startMarkers, start i
 	return m, start, err
 }
 
-// markedStart returns the highest marker offset. It ignores errors, because its callers open the log next and notice an
+// MarkStart gives a partition directory a start marker.
+func MarkStart(fsys vfs.FS, partitionDir string, offset int64) error {
+	return new(startMarkers).write(fsys, partitionDir, offset)
+}
+
+// RemoveStartMarkers is for a tool that has written the log start offset to the checkpoint.
+func RemoveStartMarkers(fsys vfs.FS, partitionDir string) error {
+	markers, _, err := readStartMarkers(fsys, partitionDir)
+	if err != nil {
+		return err
+	}
+	return markers.removeAll(fsys)
+}
+
+// MarkedStart returns the highest marker offset. It ignores errors, because its callers open the log next and notice an
 // unreadable directory then.
-func markedStart(fsys vfs.FS, partitionDir string) int64 {
+func MarkedStart(fsys vfs.FS, partitionDir string) int64 {
 	_, start, _ := readStartMarkers(fsys, partitionDir)
 	return start
 }

@@ -177,7 +177,7 @@ func TestStartOffsetIsSavedOnAFullDisk(t *testing.T) {
 	s.noBlocks, s.noInodes = false, false
 	s.persistInMemory()
 	s.wantStartAfterPowerLoss(7)
-	if got := markedStart(s.mem, s.log.Dir()); got != 0 {
+	if got := MarkedStart(s.mem, s.log.Dir()); got != 0 {
 		t.Errorf("the marker for offset %d outlasts the checkpoint", got)
 	}
 }
@@ -214,7 +214,7 @@ func TestRemovedStartMarkerDoesNotReturnAfterPowerLoss(t *testing.T) {
 	s.deleteRecords(3, 3)
 	s.noBlocks = false
 	s.Checkpoint()
-	if got := markedStart(s.mem.CrashClone(rand.New(rand.NewPCG(1, 0)), 0), s.log.Dir()); got != 0 {
+	if got := MarkedStart(s.mem.CrashClone(rand.New(rand.NewPCG(1, 0)), 0), s.log.Dir()); got != 0 {
 		t.Errorf("the marker for offset %d is back", got)
 	}
 	s.wantStartAfterPowerLoss(3)
