@@ -6,14 +6,18 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"slices"
 	"strings"
 
 	"tidemark/internal/human"
+	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/schemas"
 	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/format/batchlog"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/internal/storage/tier"
 	"tidemark/record"
@@ -33,6 +37,10 @@ type CutOptions struct {
 	PlainKeys bool
 	// NoBroker is the user's confirmation that no broker uses the partition directories outside a log directory.
 	NoBroker bool
+	// Absent has the selected partitions that the directories lack.
+	Absent []target.Omission
+	// EachBroker is the user's confirmation that the other brokers get the same cut.
+	EachBroker bool
 }
 
 // RemovedRecord describes a record that Cut removes. It omits the value, which may be the secret that must be erased.
@@ -60,8 +68,8 @@ type cutter struct {
 	left  skippedKeysByKind // the keys that were not removed, but may have been meant
 }
 
-// Cut removes records from logs. All other records keep their offsets. Each segment is replaced in one rename, after a
-// copy of it is durable.
+// Cut removes records from logs. All other records keep their offsets. Each segment is replaced in one rename. Without
+// Keys, a copy of it is made first.
 func Cut(ctx context.Context, targets []target.Target, o Options, which CutOptions) (*Summary, error) {
 	return run(ctx, o, func(p *planRunner) error {
 		c := &cutter{planRunner: p, CutOptions: which}
@@ -74,14 +82,26 @@ func Cut(ctx context.Context, targets []target.Target, o Options, which CutOptio
 		}
 		add, end := p.Progress("search", target.SizeBytes(p.FS, targets))
 		defer end()
+		changed := map[string]bool{}
 		for _, t := range targets {
 			keys := newKeyMatcher(t.Topic, which)
 			logCutter := &cutter{planRunner: p, CutOptions: which, keys: keys, stats: keyStats{wanted: keys}}
-			if err := logCutter.planLog(t, add); err != nil {
+			n, err := logCutter.planLog(t, add)
+			if t.State == layout.Deleted && which.erases() && batchlog.AsCorruption(err) != nil {
+				// Brokers do not close a deleted log cleanly, and that must not prevent the erasure from the others.
+				c.warnIncomplete("other-copies", "%s is corrupt, so it cannot be searched; unless you want to undelete it, run: %s",
+					t.Dir, shell.Command("rm -r").Paths(t.Dir))
+			} else if err != nil {
 				return err
 			}
+			if n > 0 {
+				changed[t.Topic] = true
+			}
 		}
-		return nil
+		if !which.erases() {
+			return nil
+		}
+		return c.reportOtherPlaces(targets, slices.Sorted(maps.Keys(changed)))
 	})
 }
 
@@ -131,16 +151,17 @@ func (c *cutter) matches(r *record.Record) bool {
 	return c.overlaps(r.Offset, r.Offset) && c.keys.classify(r).match
 }
 
-func (c *cutter) planLog(t target.Target, progress func(int64)) error {
-	if err := c.checkDir(t); err != nil {
-		return err
+// planLog returns the number of records to remove.
+func (c *cutter) planLog(t target.Target, progress func(int64)) (total int, err error) {
+	if total, err = c.planDir(t); err != nil {
+		return 0, err
 	}
 	segments, err := listSegments(c.FS, t.Dir)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	if err := c.planStaleKeyIndexes(t.Dir, segments); err != nil {
-		return err
+		return 0, err
 	}
 	config, set := c.Settings.Topic(t)
 	segments = slices.DeleteFunc(segments, func(s segmentFile) bool {
@@ -148,13 +169,12 @@ func (c *cutter) planLog(t target.Target, progress func(int64)) error {
 	})
 	matches, err := c.search(t, segments, progress)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	total := 0
 	for i, s := range segments {
 		total += matches[i]
 		if err := c.planSegment(s, matches[i], cmp.Or(t.LogDir, t.Dir), config); err != nil {
-			return err
+			return 0, err
 		}
 	}
 	for _, d := range c.left {
@@ -172,7 +192,7 @@ func (c *cutter) planLog(t target.Target, progress func(int64)) error {
 		c.warn("compacted", "%s is compacted: an older value of a removed key becomes current again, if one still exists",
 			t.Name())
 	}
-	if total > 0 && c.Settings.Replicas(t) > 1 {
+	if total > 0 && !c.erases() && c.Settings.Replicas(t) > 1 {
 		c.warn("cluster", "%s has other replicas, which keep the records until you remove them there too", t.Name())
 	}
 	if target.IsTiered(set) {
@@ -180,21 +200,25 @@ func (c *cutter) planLog(t target.Target, progress func(int64)) error {
 			"visible again when its local segment is deleted. Only kafka-delete-records removes it, with all records before it",
 			t.Name())
 	}
-	return nil
+	return total, nil
 }
 
-// checkDir looks for .swap and cut-* files, which may hold further copies of the records.
-func (c *cutter) checkDir(t target.Target) error {
+// planDir looks for the files besides the segments that may hold the records, and returns how many it removes there.
+func (c *cutter) planDir(t target.Target) (int, error) {
 	entries, err := c.FS.ReadDir(t.Dir)
 	if err != nil {
-		return cmp.Or(t.LinkError(), err)
+		return 0, cmp.Or(t.LinkError(), err)
 	}
 	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), segment.SwapSuffix) }) {
-		return fmt.Errorf("%s has the .swap files of an interrupted compaction, which would bring records back: start "+
-			"and stop the broker first", t.Dir)
+		advice := "start and stop the broker first"
+		if t.State == layout.Deleted || t.State == layout.Stray {
+			advice = "no broker opens this directory, so remove it, or undelete it first"
+		}
+		return 0, fmt.Errorf("%s has the .swap files of an interrupted compaction, which would bring records back: %s", t.Dir,
+			advice)
 	}
-	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), "cut-") }) {
-		c.warn("other-copies", "%s has cut-* files, which are not searched and may hold the records", t.Dir)
+	if !c.erases() {
+		return 0, nil
 	}
-	return nil
+	return c.planOtherFiles(t, entries)
 }

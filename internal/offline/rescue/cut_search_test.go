@@ -54,7 +54,7 @@ func TestDryRunOfCutReadsTheLogOnce(t *testing.T) {
 		want = append(want, offset)
 	}
 	same(t, "offsets", want, offsets)
-	same(t, "actions", slices.Repeat([]string{"keep a copy, and remove 30 of its records"}, 3), actions)
+	same(t, "actions", slices.Repeat([]string{"remove 30 of its records"}, 3), actions)
 	if reads.Bytes.Load() > size+size/50 || reads.Calls.Load() > size>>16 {
 		t.Errorf("%d bytes in %d calls for a log of %d", reads.Bytes.Load(), reads.Calls.Load(), size)
 	}

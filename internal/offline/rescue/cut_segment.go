@@ -25,7 +25,11 @@ import (
 // planSegment plans to remove n records. Even if n is 0, it rebuilds missing indexes, because an interrupted run may
 // have stopped after removing the records.
 func (c *cutter) planSegment(s segmentFile, n int, disk string, config commitlog.Config) error {
-	if n > 0 {
+	if n > 0 && c.erases() {
+		c.checkLinks(s.path(layout.Log))
+		c.add(step{file: s.path(layout.Log), disk: disk, writeBytes: s.size, readBytes: s.size,
+			what: fmt.Sprintf("remove %d of its records", n), do: func() error { return c.replace(s) }})
+	} else if n > 0 {
 		c.add(step{file: s.path(layout.Log), disk: disk, writeBytes: 2 * s.size, readBytes: s.size,
 			what: fmt.Sprintf("keep a copy, and remove %d of its records", n), do: func() error { return c.replace(s) }})
 	} else if _, err := c.FS.Stat(s.path(layout.OffsetIndex)); !errors.Is(err, fs.ErrNotExist) {
@@ -44,14 +48,16 @@ func (c *cutter) replace(s segmentFile) error {
 	if err != nil {
 		return err
 	}
-	if err := c.createLike(fresh, info, func(out vfs.File) error { return c.filter(s, out) }); err != nil {
+	if err := c.createLike(fresh, info, func(out vfs.File) error { return c.filter(rawSegments(s)[0], out) }); err != nil {
 		return err
 	}
 	if err := c.changeFingerprint(fresh, info); err != nil {
 		return err
 	}
-	if err := c.backUpFile(name); err != nil {
-		return err
+	if !c.erases() {
+		if err := c.backUpFile(name); err != nil {
+			return err
+		}
 	}
 	for _, derived := range repair.DerivedFiles(s.base) {
 		if err := repair.RemoveDurably(c.FS, filepath.Join(s.dir, derived)); err != nil {
@@ -84,12 +90,13 @@ func (c *cutter) updateManifest(s segmentFile, replacement string) error {
 }
 
 // filter writes a segment to out without the matching records. Batches without a match are copied unchanged.
-func (c *cutter) filter(s segmentFile, out vfs.File) error {
+func (c *cutter) filter(s rawlog.Segment, out vfs.File) error {
 	w := bufio.NewWriterSize(io.NewOffsetWriter(out, 0), 256<<10)
 	size, largest := int64(0), record.NoTimestamp
 	err := c.eachEntry(s, func(h record.Header, entry []byte) error {
 		c.advance(int64(len(entry)))
-		hit, err := c.holdsMatch(h, entry)
+		matches, err := c.countMatches(h, entry)
+		hit := matches > 0
 		if err == nil && hit {
 			entry, err = rawlog.RemoveRecords(entry, largest, c.matches)
 		}
@@ -110,8 +117,8 @@ func (c *cutter) filter(s segmentFile, out vfs.File) error {
 }
 
 // eachEntry calls visit for each batch of a segment. It fails at corruption.
-func (c *cutter) eachEntry(s segmentFile, visit func(record.Header, []byte) error) error {
-	r := rawlog.NewCursor(c.FS, rawSegments(s), rawlog.Options{Checksums: true})
+func (c *cutter) eachEntry(s rawlog.Segment, visit func(record.Header, []byte) error) error {
+	r := rawlog.NewCursor(c.FS, []rawlog.Segment{s}, rawlog.Options{Checksums: true})
 	defer r.Close()
 	for r.Next() {
 		entry, err := r.Batch()
@@ -119,26 +126,26 @@ func (c *cutter) eachEntry(s segmentFile, visit func(record.Header, []byte) erro
 			err = cmp.Or(visit(r.Header(), entry), c.ctx.Err())
 		}
 		if err != nil {
-			return fmt.Errorf("%s, offset %d: %w", s.path(layout.Log), r.Header().BaseOffset, err)
+			return fmt.Errorf("%s, offset %d: %w", s.Name, r.Header().BaseOffset, err)
 		}
 	}
 	return adviseRepair(r.Err())
 }
 
-func (c *cutter) holdsMatch(h record.Header, entry []byte) (bool, error) {
+func (c *cutter) countMatches(h record.Header, entry []byte) (n int, err error) {
 	if !c.mayHoldCandidate(&h) {
-		return false, nil
+		return 0, nil
 	}
 	if err := c.it.Reset(entry, record.IterOptions{}); err != nil {
-		return false, err
+		return 0, err
 	}
 	defer c.it.Close()
 	for c.it.Next() {
 		if c.matches(c.it.Record()) {
-			return true, nil
+			n++
 		}
 	}
-	return false, c.it.Err()
+	return n, c.it.Err()
 }
 
 func (c *cutter) openSegment(fsys vfs.FS, s segmentFile, config segment.Config) *segment.Segment {

@@ -160,9 +160,11 @@ func TestInterruptedAsOf(t *testing.T) {
 
 func TestInterruptedCut(t *testing.T) {
 	n := newSmallNode(t, "/a")
-	want, original := n.seen.of("orders").without(isEve), n.sums(t)["/a/orders-0/00000000000000000000.log"]
+	want := n.seen.of("orders").without(isEve)
 	interrupt(t, n.disk, cutEve, func(d disk) { same(t, "other records", want, d.view(t).without(isEve)) }, func(d disk) {
 		same(t, "cut", want, d.view(t))
-		same(t, "kept segment", original, d.sums(t)["/a/orders-0/cut-00000000000000000000.log.0"])
+		for name := range d.sums(t) {
+			same(t, name+" is a copy", false, strings.Contains(name, "cut-") || strings.HasSuffix(name, ".cleaned"))
+		}
 	})
 }

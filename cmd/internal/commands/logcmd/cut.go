@@ -12,6 +12,7 @@ import (
 	"tidemark/cmd/internal/cli/cmdflags"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/rescue"
+	"tidemark/internal/offline/target"
 )
 
 const cutHelp = `Cut removes individual records from the logs of a stopped broker, such as a poison pill that
@@ -30,8 +31,10 @@ All other records keep their offsets, and consumers skip the gaps as in a compac
 log end offset, compression, producer sequence numbers and transactions are preserved. In a
 cluster, run the command on every replica. If it is interrupted, run it again.
 
-Each original segment is kept as a cut-* file in its partition directory. To erase the records
-permanently, delete the files that the command lists as kept.
+With --key, it erases: no copy is kept, so it cannot be undone. It also removes the records
+from cut-* files and -delete directories. A "left:" line names each place that may still have
+them, such as other replicas; with --fail-if-partial=false, other brokers are only a warning.
+With only --offset, each original segment is kept as a cut-* file in its partition directory.
 
 With --json, it prints objects of type "removed", "action" and "warning", and a "summary".` + rescueExit
 
@@ -43,6 +46,7 @@ const cutExample = `  tidemark log cut --offset 4711 /var/lib/kafka/orders-3
 type cutFlags struct {
 	offsets, keys, encodedKeys []string
 	apply, noBroker, plainKeys bool
+	eachBroker                 bool
 	decodeFlags
 }
 
@@ -51,7 +55,11 @@ func cutCommand(o *options) *cobra.Command {
 	c := &cobra.Command{
 		Use: "cut DIR...", Short: "Remove records by offset or key (dry run without --apply)",
 		Long: cutHelp, Example: cutExample, PreRunE: cmdflags.RejectEmpty("topic", "offset", "key", "schemas"),
-		RunE: func(c *cobra.Command, args []string) error { return o.cut(c.Context(), args, f) },
+		RunE: func(c *cobra.Command, args []string) error {
+			partial := c.Flag("fail-if-partial")
+			f.eachBroker = partial.Changed && partial.Value.String() == "false"
+			return o.cut(c.Context(), args, f)
+		},
 	}
 	c.Flags().BoolVar(&f.apply, "apply", false, "make the changes")
 	c.Flags().StringSliceVar(&f.offsets, "offset", nil, "the records at these `OFFSETS` of one partition, such as 7,20-25")
@@ -64,7 +72,7 @@ func cutCommand(o *options) *cobra.Command {
 }
 
 func (f cutFlags) selection() (which rescue.CutOptions, err error) {
-	which.NoBroker, which.PlainKeys = f.noBroker, f.plainKeys
+	which.NoBroker, which.PlainKeys, which.EachBroker = f.noBroker, f.plainKeys, f.eachBroker
 	for _, item := range f.offsets {
 		first, last, ok := parseRange(item, 64)
 		if !ok {
@@ -100,6 +108,15 @@ func (o *options) cut(ctx context.Context, args []string, f cutFlags) error {
 		return err
 	}
 	o.omitAbsent(args, found, in.settings)
+	if len(which.Keys) > 0 {
+		which.Absent = in.settings.OmittedPartitions(target.Selection{Found: found, LogDirs: target.LogDirs(o.FS, args),
+			Topic: o.topics.Selects, Partition: o.wantedNumber})
+	}
+	if len(which.Keys) > 0 && len(which.Offsets) == 0 {
+		if found, err = rescue.WithDeletedDirs(o.FS, args, found); err != nil {
+			return err
+		}
+	}
 	if in.targets, err = o.filter(found, args); err != nil {
 		return err
 	}

@@ -33,7 +33,8 @@ func TestLinkDoesNotHideARunningBroker(t *testing.T) {
 	if err := lock.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if out, errs, status := callLog(t, "cut --apply --key k1", link, filepath.Join(dir, "t-a-1")); status != 0 {
+	if out, errs, status := callLog(t, "cut --apply --key k1 --partition 0,1", link,
+		filepath.Join(dir, "t-a-1")); status != 0 {
 		t.Errorf("two ways to one lock: status %d:\n%s%s", status, out, errs)
 	}
 }

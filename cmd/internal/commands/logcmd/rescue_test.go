@@ -53,7 +53,7 @@ func TestRescueCommands(t *testing.T) {
 		{"cut --offset 5-3 DIR", 2, "specify offsets or ranges"},
 		{"cut --offset 1-9 DIR/orders-0", 1, `key "eve", value of 1 byte`},
 		{"cut --apply --json --key-base64 ZXZl DIR", 0, `"key":"eve"`},
-		{"cut --json --key eve DIR", 0, `"kind":"other-copies"`},
+		{"cut --key eve DIR", 0, "no record matches"},
 		{"as-of now DIR", 2, "TIME SRC... DST"},
 		{"as-of now DIR/orders-0 NEW", 2, "is not a log directory"},
 		{"as-of --topic other now DIR NEW", 2, "matches --topic"},
