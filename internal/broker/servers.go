@@ -59,6 +59,7 @@ func (s *brokerService) serve(ctx context.Context) error {
 	o.NodeRPC = s.o.rpc
 	o.Standby = s.o.standby
 	o.Rejects = s.o.rejects
+	o.ReadOnly = s.o.frozen
 	o.ClientHosts = func() incident.ClientHosts { return s.server.ClientHosts() }
 	o.Deletions = &s.deletions
 	s.api = api.New(o)

@@ -12,6 +12,7 @@
 //   - repair: fixes what verify finds
 //   - verifybucket: compares a bucket with the remote log metadata, and repairs both
 //   - backup: the directory of restore points, and the consistent cut of a running cluster
+//   - targetconfig: the configs with which a topic accepts and keeps copied or restored records
 //   - rescue: restores topics, nodes and past states, removes records, and converts a ZooKeeper-mode broker
 //   - zookeeper: reads what Kafka keeps in ZooKeeper
 //   - oldconfig: translates the configs of ZooKeeper mode

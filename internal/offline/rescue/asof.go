@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"strings"
 	"sync"
 
@@ -14,6 +16,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/target"
+	"tidemark/internal/offline/targetconfig"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/tier"
@@ -79,6 +82,7 @@ func AsOf(ctx context.Context, dirs []string, o Options, as AsOfOptions) (*Summa
 			r.findLaterProducers, // sets later, from pastMetadata
 			r.findSettled,        // sets settledMs
 			r.findEnds,           // sets the offset range of each copy, using exact, later and settledMs
+			r.keepOldRecords,     // adds to changes, from the offset ranges and pastMetadata
 			r.findMetadataEnd,    // sets metadata, from out and pastMetadata
 			r.keepProducerIDs,    // adds to changes, from copies and pastMetadata
 		} {
@@ -148,6 +152,32 @@ func (r *asOfRun) visit(before *metadata.Image, b metadata.Batch) bool {
 		}
 	}
 	return true
+}
+
+// keepOldRecords turns off the retention limits with which a broker on the copy would delete records at once.
+func (r *asOfRun) keepOldRecords() error {
+	if r.pastMetadata == nil {
+		return nil // only a read-only broker can serve the copy
+	}
+	byTopic := map[string]targetconfig.Records{}
+	err := r.eachSource(func(c *logCopy, l *storedLog) error {
+		if kafka.IsInternalTopic(c.to.Topic) {
+			return nil
+		}
+		var partition targetconfig.Records
+		err := l.addTimestamps(&partition, c.start, c.end.offset)
+		partition.Merge(byTopic[c.to.Topic])
+		byTopic[c.to.Topic] = partition
+		return err
+	})
+	image, stoppedMs := r.pastMetadata.Image, min(r.TimeMs, r.node.stored.Image.TimestampMs())
+	for _, topic := range slices.Sorted(maps.Keys(byTopic)) {
+		own, changed := topicConfigs(image, topic), map[string]string{}
+		delete(own, tieredKey)
+		r.keepInPlace(image, r.node.home.path, topic, own, stoppedMs, byTopic[topic]).ApplyTo(changed)
+		r.changes = append(r.changes, configRecords(metadata.TopicConfigs(topic), changed)...)
+	}
+	return err
 }
 
 // keepProducerIDs keeps a broker on the copy from reassigning any producer id of the source.
@@ -295,7 +325,7 @@ func (r *asOfRun) copyStep(c *logCopy, finish func(*commitlog.Log) error) step {
 
 // finish makes the copy usable. It gets no clean shutdown marker, which would claim that the node has lost no record.
 func (r *asOfRun) finish() error {
-	if err := errors.Join(r.checkCommits(), r.checkShareState()); err != nil {
+	if err := errors.Join(r.renewCommits(), r.checkShareState()); err != nil {
 		return err
 	}
 	return r.out.complete(func(from, to *logDir) error {

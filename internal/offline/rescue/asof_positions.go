@@ -1,8 +1,11 @@
 package rescue
 
 import (
+	"slices"
+
 	"tidemark/internal/coordinators/share/sharestate"
 	"tidemark/internal/kafka"
+	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 )
 
@@ -88,8 +91,8 @@ func (r *asOfRun) readShared(states *logCopy, logs map[kafka.TopicIDPartition]*l
 	})
 }
 
-// checkCommits warns about groups whose offsets are past the end of a copied log.
-func (r *asOfRun) checkCommits() error {
+// renewCommits commits the offsets of the copy again, and warns about those that are past the end of a copied log.
+func (r *asOfRun) renewCommits() error {
 	ends := map[kafka.TopicPartition]int64{}
 	for _, c := range r.copies {
 		ends[c.to.key()] = c.end.offset
@@ -102,11 +105,20 @@ func (r *asOfRun) checkCommits() error {
 		if _, err := r.eachCommit(c.to, latest.put); err != nil {
 			return err
 		}
-		for key, last := range latest {
-			if end, copied := ends[last.partition()]; copied && last.offset != nil && last.offset.Offset > end {
+		commits := slices.DeleteFunc(latest.sorted(), func(c offsetCommit) bool { return c.offset == nil })
+		for _, last := range commits {
+			if end, copied := ends[last.partition()]; copied && last.offset.Offset > end {
 				r.warn("offset-ahead", "group %q had committed offset %d of %v, but the copy ends at %d; set it with "+
-					"kafka-consumer-groups --reset-offsets", key.Group, last.offset.Offset, last.partition(), end)
+					"kafka-consumer-groups --reset-offsets", last.key.Group, last.offset.Offset, last.partition(), end)
 			}
+		}
+		if len(commits) == 0 {
+			continue
+		}
+		err := r.restoreCommits(c.to, c.configs, commits,
+			func(log *commitlog.Log) { c.to.dir.setCheckpoints(c.to.key(), log, c.start) })
+		if err != nil {
+			return err
 		}
 	}
 	return nil

@@ -23,6 +23,8 @@ type BackupOptions struct {
 	// Point is the number of the restore point. If it is 0, the last point is used, or the last one up to TimeMs.
 	Point  int
 	TimeMs *int64
+	// RestoreTimeMs replaces the current time, so that a node that is restored later gets the same contents.
+	RestoreTimeMs *int64
 	// Select returns the topics to restore from the chosen point. If it is nil, all are restored.
 	Select  func(point int, topics []string) ([]string, error)
 	Configs map[string]string // set for every topic but the internal ones
@@ -49,7 +51,7 @@ type RestoredNode struct {
 type backupRestore struct {
 	*planRunner
 	BackupOptions
-	nowMs   int64 // Clock returns the time of the point
+	now     time.Time // Clock returns the time of the point
 	point   *backup.Point
 	topics  []*backupTopic
 	byName  map[string]*backupTopic
@@ -57,7 +59,7 @@ type backupRestore struct {
 	records []metadata.Record
 
 	// defaults has only the cluster-wide configs of the point, and determines what is written. server also has the
-	// node's own properties, and is used only for warnings.
+	// node's own properties, and so affects only a single node.
 	defaults, server *config.Node
 }
 
@@ -69,20 +71,21 @@ type backupTopic struct {
 	logs    []*backupLog // the replicas on this node
 }
 
-// FromBackup creates one node of a new cluster from a restore point. What it writes depends only on the point and on b,
-// so all nodes get the same metadata log and identical replicas. It verifies the node's partitions before it writes.
+// FromBackup creates one node of a new cluster from a restore point. What it writes depends only on the point, its age
+// in days and b, so all nodes get the same metadata log and identical replicas. It verifies the node's partitions
+// before it writes.
 func FromBackup(ctx context.Context, o Options, b BackupOptions) (*Summary, error) {
 	lock, err := b.From.Lock()
 	if err != nil {
 		return nil, err
 	}
 	defer lock.Close()
-	r := &backupRestore{BackupOptions: b, nowMs: o.Clock().UnixMilli(), byName: map[string]*backupTopic{}}
+	r := &backupRestore{BackupOptions: b, now: o.Clock(), byName: map[string]*backupTopic{}}
 	o.Clock = func() time.Time { return time.UnixMilli(r.point.TimeMs) }
 	return run(ctx, o, func(p *planRunner) error {
 		r.planRunner = p
-		for _, stage := range []func() error{r.choosePoint, r.checkDestination, r.selectTopics, r.buildMetadata,
-			r.examineLogs, r.planWrites} {
+		for _, stage := range []func() error{r.choosePoint, r.chooseTime, r.checkDestination, r.selectTopics,
+			r.buildMetadata, r.examineLogs, r.planWrites} {
 			if err := stage(); err != nil {
 				return err
 			}
@@ -153,7 +156,7 @@ func (r *backupRestore) examineLogs() error {
 	defer end()
 	r.advance = add
 	for _, t := range r.topics {
-		examine := r.checkRetention
+		examine := r.verifyLogs
 		switch t.Name {
 		case kafka.OffsetsTopic:
 			examine = r.correctCommits
@@ -161,6 +164,15 @@ func (r *backupRestore) examineLogs() error {
 			examine = r.correctShareState
 		}
 		if err := examine(t); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *backupRestore) verifyLogs(t *backupTopic) error {
+	for _, l := range t.logs {
+		if err := r.eachBatch(l, func(record.Header, []byte) error { return nil }); err != nil {
 			return err
 		}
 	}

@@ -1,13 +1,11 @@
 package rescue
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
 	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/coordinators/share/sharestate"
-	"tidemark/internal/human"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
@@ -25,48 +23,40 @@ func (r *backupRestore) eachStoredRecord(l *backupLog, visit recordVisitor) erro
 	return r.eachBatch(l, visit.batch)
 }
 
-// correctCommits lowers the committed offsets that are past the end of their partition. It deletes those of topics that
-// are not restored, because a group would skip the records of a new topic with the same name.
+// correctCommits commits every offset again, and lowers those that are past the end of their partition. It deletes the
+// offsets of topics that are not restored, because a group would skip the records of a new topic with the same name.
 func (r *backupRestore) correctCommits(offsets *backupTopic) error {
-	retentionMs := r.Settings.OffsetsRetention().Milliseconds()
-	if !r.Settings.HasProperties() { // the node may get the default, or the source's value
-		retentionMs = min(retentionMs, cmp.Or(r.point.OffsetsRetentionMs, retentionMs))
-	}
-	missing, expiring := map[string]bool{}, map[string]bool{}
+	missing := map[string]bool{}
 	for _, l := range offsets.logs {
-		latest, err := replayPoint(l.Log, func(stored.Key) bool { return true },
-			func(visit recordVisitor) error { return r.eachStoredRecord(l, visit) })
+		l.empty = emptyGroups{}
+		latest, err := replayPoint(l.Log, func(stored.Key) bool { return true }, func(visit recordVisitor) error {
+			return r.eachStoredRecord(l, func(h record.Header, stored *record.Record) {
+				l.empty.visit(h, stored)
+				visit(h, stored)
+			})
+		})
 		if err != nil {
 			return err
 		}
-		byPosition := func(a, b offsetCommit) int { return cmp.Compare(a.position, b.position) }
-		for _, c := range slices.SortedFunc(maps.Values(latest), byPosition) {
+		for _, c := range latest.sorted() {
 			switch end, restored := r.byName[c.key.Topic].end(c.key.Partition); {
 			case c.offset == nil:
+				continue
 			case !restored:
 				c.offset = nil
 				missing[c.key.Topic] = true
-				l.commits = append(l.commits, c)
 			case c.offset.Offset > end:
 				r.warn("offset-ahead", "group %q had committed offset %d of %v, which ends at %d; it continues at that end",
 					c.key.Group, c.offset.Offset, c.partition(), end)
 				c.offset.Offset = end
 				c.offset.LeaderEpoch = -1
-				l.commits = append(l.commits, c)
 			}
-			if c.offset != nil && r.nowMs-c.offset.CommitMs >= retentionMs {
-				expiring[c.key.Group] = true
-			}
+			l.commits = append(l.commits, c)
 		}
 	}
 	if len(missing) > 0 {
 		r.warn("offsets-deleted", "the committed offsets of topics that are not restored are deleted: %s",
 			shortList(slices.Sorted(maps.Keys(missing))))
-	}
-	if len(expiring) > 0 {
-		r.warn("offsets-expire", "these groups have offsets that are older than %s, and may expire before their consumers "+
-			"return: %s; raise offsets.retention.minutes before you start the brokers", human.FormatDuration(retentionMs),
-			shortList(slices.Sorted(maps.Keys(expiring))))
 	}
 	return nil
 }

@@ -5,10 +5,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"time"
 
 	"tidemark/internal/coordinators/share/sharestate"
-	"tidemark/internal/human"
 	"tidemark/internal/offline/backup"
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/storage/commitlog"
@@ -19,8 +17,9 @@ import (
 // backupLog is a replica on the new node.
 type backupLog struct {
 	backup.Log
-	// These records are appended to an internal topic, so that no group is ahead of the data.
+	// These records are appended to an internal topic, so that no group expires at once or is ahead of the data.
 	commits []offsetCommit
+	empty   emptyGroups
 	shares  []*sharestate.Record
 }
 
@@ -53,74 +52,6 @@ func (r *backupRestore) eachBatch(l *backupLog, visit func(record.Header, []byte
 	return nil
 }
 
-// freshPointAge is the age up to which the expiry of a point's oldest records counts as normal operation.
-const freshPointAge = time.Hour
-
-// checkRetention reports the records that the new broker may delete at once. Most topics have some, because retention
-// deletes only whole segments. So the result is incomplete only if all records of a partition have expired, or some
-// that the source would have kept while the point was fresh.
-func (r *backupRestore) checkRetention(t *backupTopic) error {
-	sourceConfig, _ := r.defaults.Topic(r.defaults.ValidOverrides(t.Configs)) // the remaining values are valid
-	cfg, err := r.server.Topic(t.configs)
-	if err != nil {
-		return fmt.Errorf("topic %s: %w", t.Name, err)
-	}
-	var expired, total int64
-	warn := r.warn
-	for _, l := range t.logs {
-		now := retentionCount{config: &cfg, nowMs: r.nowMs}
-		source := retentionCount{config: &sourceConfig, nowMs: r.point.TimeMs + freshPointAge.Milliseconds()}
-		err := r.eachBatch(l, func(h record.Header, batch []byte) error {
-			now.add(h, int64(len(batch)))
-			source.add(h, int64(len(batch)))
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-		n := now.expiredBytes()
-		expired, total = expired+n, total+now.total
-		if n > source.expiredBytes() || n > 0 && n == now.total {
-			warn = r.warnIncomplete
-		}
-	}
-	if expired > 0 {
-		warn("expired", "topic %s: %s of %s are past its retention, so the broker may delete them as soon as it starts; "+
-			"to keep them, restore with --set retention.ms=-1 --set retention.bytes=-1", t.Name,
-			human.FormatBytes(expired), human.FormatBytes(total))
-	}
-	return nil
-}
-
-// retentionCount counts the bytes at the start of a log that are past its retention, regardless of its segments.
-type retentionCount struct {
-	config               *commitlog.Config
-	nowMs, tooOld, total int64
-}
-
-// add counts the next batch. tooOld grows only until the first batch that has not expired. The timestamps of markers
-// are ignored, because they may be much later than those of their records.
-func (c *retentionCount) add(h record.Header, size int64) {
-	if h.IsControl() && c.total == 0 {
-		return
-	}
-	expired := c.config.RetentionMs >= 0 && h.MaxTimestamp >= 0 && c.nowMs-h.MaxTimestamp > c.config.RetentionMs
-	if c.tooOld == c.total && (expired || h.IsControl()) {
-		c.tooOld += size
-	}
-	c.total += size
-}
-
-func (c *retentionCount) expiredBytes() int64 {
-	switch {
-	case !c.config.CleanupPolicy.Delete():
-		return 0
-	case c.config.RetentionBytes < 0:
-		return c.tooOld
-	}
-	return max(c.tooOld, c.total-c.config.RetentionBytes)
-}
-
 // writeLog appends the batches of the point to a new log, which builds the indexes and the producer state.
 func (r *backupRestore) writeLog(t *backupTopic, l *backupLog) (err error) {
 	to := r.home.liveDir(t.Name, l.Name.Partition, t.id)
@@ -150,7 +81,7 @@ func (r *backupRestore) writeLog(t *backupTopic, l *backupLog) (err error) {
 			return err
 		}
 		err = cmp.Or(log.SkipTo(l.PlainEnd), log.AssignEpoch(l.newEpoch()), r.endOpenTransactions(log, l.Commit),
-			r.appendCommits(log, l.commits), r.appendShareState(log, l.shares))
+			r.appendCommits(log, l.commits, l.empty, r.now.UnixMilli()), r.appendShareState(log, l.shares))
 		r.home.setCheckpoints(to.key(), log, l.Start)
 		return err
 	})

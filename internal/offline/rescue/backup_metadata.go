@@ -14,6 +14,7 @@ import (
 	"tidemark/internal/config"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/offline/backup"
 	"tidemark/internal/offline/oldconfig"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/format/checkpoint"
@@ -49,6 +50,9 @@ func (r *backupRestore) buildMetadata() error {
 			return fmt.Errorf("restore point %d has invalid metadata: %w", r.point.Number, err)
 		}
 		hash.Write(value)
+	}
+	if r.byName[kafka.OffsetsTopic] != nil && r.severalNodes() { // its replicas have this commit time
+		fmt.Fprint(hash, r.now.UnixMilli())
 	}
 	r.home.meta.ClusterID = r.deriveID(hash.Sum(nil), r.Voters).String()
 	return nil
@@ -117,6 +121,14 @@ func (r *backupRestore) leastReplication() (factor, minISR int) {
 }
 
 func (r *backupRestore) addTopics() error {
+	logs, err := r.From.Logs(r.point)
+	if err != nil {
+		return err
+	}
+	byTopic := map[string][]backup.Log{}
+	for _, l := range logs {
+		byTopic[l.Name.Topic] = append(byTopic[l.Name.Topic], l)
+	}
 	var tiered, reduced []string
 	for _, t := range r.topics {
 		kept, wasTiered := PortableConfigs(t.Configs)
@@ -129,6 +141,12 @@ func (r *backupRestore) addTopics() error {
 		t.configs = oldconfig.TranslateTopic(r.defaults, kept, r.noteFor("topic "+t.Name))
 		if !kafka.IsInternalTopic(t.Name) {
 			maps.Copy(t.configs, r.Configs)
+		}
+		if _, err := r.server.Topic(t.configs); err != nil {
+			return fmt.Errorf("topic %s: %w", t.Name, err)
+		}
+		if err := r.keepOldRecords(t, byTopic[t.Name]); err != nil {
+			return err
 		}
 		r.records = append(r.records, metadata.Record{Body: &metadata.TopicRecord{Name: t.Name, TopicID: t.id}})
 		r.records = append(r.records, configRecords(metadata.TopicConfigs(t.Name), t.configs)...)

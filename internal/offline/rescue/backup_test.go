@@ -247,14 +247,13 @@ func TestRestoreWarnings(t *testing.T) {
 		set  map[string]string
 		want string // an exclamation mark means that the result is incomplete
 	}{
-		"fresh point":             {0, plain, nil, "expired"},
-		"nothing expired since":   {day, plain, nil, "expired"},
-		"a record expired since":  {3 * day, plain, nil, "expired!"},
-		"old point":               {9 * day, plain, keep, "offsets-expire"},
+		"fresh point":             {0, plain, nil, ""},
+		"old point":               {day, plain, nil, "retention-off"},
+		"old point, no retention": {9 * day, plain, keep, ""},
 		"shorter retention":       {0, plain, map[string]string{"retention.ms": "200000000"}, "expired!"},
 		"new size limit":          {0, plain, map[string]string{"retention.bytes": "100"}, "expired!"},
-		"old size limit":          {0, withClusterConfig("log.retention.bytes", "100"), keep, "expired"},
-		"all records are too old": {0, withClusterConfig("log.retention.ms", "60000"), nil, "expired!"},
+		"old size limit":          {0, withClusterConfig("log.retention.bytes", "100"), keep, ""},
+		"all records are too old": {0, withClusterConfig("log.retention.ms", "60000"), nil, "retention-off"},
 		"compacted by default":    {3 * day, withClusterConfig("log.cleanup.policy", "compact"), nil, ""},
 		"omissions":               {0, omit, keep, "omitted omitted!"},
 		"ACLs":                    {0, acl, keep, "no-authorizer"},
@@ -368,6 +367,9 @@ func TestRestoredNodesMatch(t *testing.T) {
 	b.Configs = map[string]string{"retention.ms": "-1"}
 	_, other = restore(2)
 	same(t, "other configs give the same cluster id", false, cluster == other)
+	b.Configs, b.RestoreTimeMs = nil, new(time.Now().Add(25*time.Hour).UnixMilli())
+	_, other = restore(2)
+	same(t, "other commit times give the same cluster id", false, cluster == other)
 }
 
 func TestReplicaPlacer(t *testing.T) {

@@ -1,11 +1,14 @@
 package rescue
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 
 	"tidemark/internal/coordinators/group/stored"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/record"
 )
 
@@ -84,19 +87,58 @@ func (l latestCommits) put(c offsetCommit) {
 	}
 }
 
+// sorted returns the commits in the order of the log.
+func (l latestCommits) sorted() []offsetCommit {
+	return slices.SortedFunc(maps.Values(l), func(a, b offsetCommit) int { return cmp.Compare(a.position, b.position) })
+}
+
+// emptyGroups holds the classic groups without members, by name. The retention of their offsets does not begin with the
+// commit, but when the last member left. That of any other group begins with the commit, or after the broker's startup.
+type emptyGroups map[string]*stored.ClassicGroup
+
+// visit replays a record of __consumer_offsets.
+func (groups emptyGroups) visit(h record.Header, r *record.Record) {
+	key, err := stored.DecodeKey(r.Key)
+	if h.IsControl() || err != nil || key.IsOffset() || key.Kind != stored.KindClassic && r.Value == nil {
+		return
+	}
+	delete(groups, key.Group)
+	if key.Kind != stored.KindClassic || r.Value == nil {
+		return
+	}
+	if g, err := stored.DecodeClassic(r.Value); err == nil && len(g.Members) == 0 && g.ProtocolType != "" {
+		groups[key.Group] = g
+	}
+}
+
 // commitsPerBatch is large enough to need few flushes, and small enough for a batch to fit in a coordinator's load
 // buffer.
 const commitsPerBatch = 100
 
-func (p *planRunner) appendCommits(log *commitlog.Log, commits []offsetCommit) error {
-	for some := range slices.Chunk(commits, commitsPerBatch) {
+// appendCommits writes commits and tombstones. The retention of the offsets begins again at nowMs, because they could
+// otherwise expire before their consumers are back.
+func (p *planRunner) appendCommits(log *commitlog.Log, commits []offsetCommit, empty emptyGroups, nowMs int64) error {
+	var records []record.Record
+	renewed := map[string]bool{}
+	for _, c := range commits {
+		if c.offset == nil {
+			records = append(records, record.Record{Key: c.key.AppendTo(nil)})
+			continue
+		}
+		offset := *c.offset
+		offset.CommitMs, offset.ExpireMs = nowMs, stored.NoExpiry
+		records = append(records, record.Record{Key: c.key.AppendTo(nil), Value: offset.AppendTo(nil)})
+		if g := empty[c.key.Group]; g != nil && !renewed[c.key.Group] {
+			renewed[c.key.Group] = true
+			group := *g
+			group.CurrentStateMs = nowMs
+			records = append(records, record.Record{Key: stored.ClassicKey(c.key.Group), Value: group.AppendTo(nil)})
+		}
+	}
+	for some := range slices.Chunk(records, commitsPerBatch) {
 		b := record.NewBuilder(nextBatch(log))
-		for _, c := range some {
-			var value []byte
-			if c.offset != nil {
-				value = c.offset.AppendTo(nil)
-			}
-			if err := b.Append(p.Clock().UnixMilli(), c.key.AppendTo(nil), value, nil); err != nil {
+		for _, r := range some {
+			if err := b.Append(p.Clock().UnixMilli(), r.Key, r.Value, nil); err != nil {
 				return err
 			}
 		}
@@ -105,4 +147,17 @@ func (p *planRunner) appendCommits(log *commitlog.Log, commits []offsetCommit) e
 		}
 	}
 	return nil
+}
+
+// restoreCommits appends to a partition of __consumer_offsets, and then calls finish with its log.
+func (p *planRunner) restoreCommits(f *partitionDir, configs map[string]string, commits []offsetCommit,
+	finish func(*commitlog.Log)) error {
+	empty := emptyGroups{}
+	if err := p.eachRecord(f, empty.visit); err != nil {
+		return err
+	}
+	return p.changeLog(f, configs, f.checkpointed(checkpoint.RecoveryPointFile), func(log *commitlog.Log) error {
+		defer finish(log)
+		return p.appendCommits(log, commits, empty, p.Clock().UnixMilli())
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"tidemark/internal/offline/rawlog"
+	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/disk/filecache"
 	"tidemark/internal/storage/format/batchlog"
@@ -119,7 +120,7 @@ func (l *storedLog) cursor(offset int64, checksums bool) *rawlog.Cursor {
 func (p *planRunner) warnOfCorruption(c rawlog.Corruption) error {
 	if !c.UnwrittenTail() && !slices.Contains(p.corruptFiles, c.Err.File) {
 		p.corruptFiles = append(p.corruptFiles, c.Err.File)
-		p.warn("corrupt", "%v; the corrupt batches of this file were not examined; run tidemark log verify", c.Err)
+		p.warnIncomplete("corrupt", "%v; the corrupt batches of this file were not examined; run tidemark log verify", c.Err)
 	}
 	return nil
 }
@@ -163,28 +164,9 @@ func (l *storedLog) epochs() ([]checkpoint.EpochEntry, error) {
 // startOffset returns the log start offset of the log in a directory.
 func (l *storedLog) startOffset(f *partitionDir) (int64, error) {
 	if f.State != layout.Live {
-		return l.deletedStart()
+		return target.DeletedStart(l.fs, f.path)
 	}
 	return logdir.OwnStartOffset(l.fs, f.dir.path, f.path, f.checkpointed(checkpoint.LogStartOffsetFile)), nil
-}
-
-// deletedStart returns the log start offset of a deleted partition, which the checkpoint file no longer has.
-// DeleteRecords also moves the first entry of leader-epoch-checkpoint. That entry counts only if the record before it
-// has the same epoch, because otherwise the file may merely lack the earlier epochs.
-func (l *storedLog) deletedStart() (int64, error) {
-	start := l.FirstBaseOffset()
-	epochs, err := l.epochs()
-	if len(epochs) == 0 || epochs[0].StartOffset <= start {
-		return start, err
-	}
-	first := epochs[0]
-	c := l.cursor(0, false)
-	defer c.Close()
-	c.SkipTo(first.StartOffset - 1)
-	if c.Next() && c.Header().BaseOffset < first.StartOffset && c.Header().LeaderEpoch == first.Epoch {
-		start = first.StartOffset
-	}
-	return start, c.Err()
 }
 
 // endOfEpoch returns the offset at which the first leader epoch after the given one began, or batchlog.NoLimit.

@@ -12,6 +12,7 @@ import (
 
 	"tidemark/internal/config"
 	"tidemark/internal/kafka"
+	"tidemark/internal/offline/targetconfig"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/tier"
@@ -82,7 +83,11 @@ func (r *restoration) findTopics() error {
 				t.Name,
 				t.ID)
 		default:
-			if err := cmp.Or(r.completeLogs(t), r.chooseConfigs(t)); err != nil {
+			err := r.completeLogs(t)
+			if err == nil {
+				err = r.chooseConfigs(t)
+			}
+			if err != nil {
 				return fmt.Errorf("topic %s: %w; --topic selects the others", t.Name, err)
 			}
 			r.topics = append(r.topics, t)
@@ -245,30 +250,39 @@ func (r *restoration) chooseConfigs(t *restoredTopic) error {
 	if _, err := r.settings.Topic(t.configs); err != nil {
 		return fmt.Errorf("%w; correct that with --set", err)
 	}
+	r.keepOldRecords(t)
 	return nil
+}
+
+// keepOldRecords turns off the retention limits with which the node would at once delete segments from the bucket.
+func (r *restoration) keepOldRecords(t *restoredTopic) {
+	var records targetconfig.Records
+	for _, l := range t.logs {
+		var partition targetconfig.Records
+		for _, piece := range l.Pieces {
+			partition.AddTimestamp(piece.Segment.MaxTimestamp)
+			partition.PartitionBytes += int64(piece.Segment.SizeBytes)
+		}
+		records.Merge(partition)
+	}
+	topic := targetconfig.Topic{Configs: effectiveConfigs(r.settings, t.configs), Now: r.Clock()}
+	if t.hint != nil && !r.KeepDeleted {
+		topic.Source = targetconfig.Source{Configs: effectiveConfigs(r.settings, t.hint.Configs),
+			StoppedAt: time.UnixMilli(t.writtenMs)}
+	}
+	r.keepRecords(t.Name, topic.ToKeep(records), r.Configs).ApplyTo(t.configs)
 }
 
 // describe reports a topic, and what the user must know about it before the node starts.
 func (r *restoration) describe(t *restoredTopic) {
 	out := RestoredTopic{Type: "restoredTopic", Topic: t.Name, TopicID: t.ID.String(), Configs: t.configs}
-	c, _ := r.settings.Topic(t.configs) // chooseConfigs has checked them
-	below, expired := 0, 0
+	below := 0
 	for _, l := range t.logs {
 		p := RestoredPartition{Partition: l.ID.Partition, StartOffset: l.StartOffset, EndOffset: l.EndOffset,
 			Segments: len(l.kept()), LargestTimestamp: -1, LeaderEpoch: t.epoch}
 		for _, piece := range l.Pieces {
 			p.SizeBytes += int64(piece.Segment.SizeBytes)
 			p.LargestTimestamp = max(p.LargestTimestamp, piece.Segment.MaxTimestamp)
-		}
-		left := p.SizeBytes
-		for _, piece := range l.Pieces {
-			left -= int64(piece.Segment.SizeBytes)
-			tooOld := c.RetentionMs >= 0 && piece.Segment.MaxTimestamp < r.Clock().UnixMilli()-c.RetentionMs
-			tooLarge := c.RetentionBytes >= 0 && left >= c.RetentionBytes
-			if !c.CleanupPolicy.Delete() || !tooOld && !tooLarge {
-				break
-			}
-			expired++
 		}
 		below += len(l.BelowStart())
 		out.Partitions = append(out.Partitions, p)
@@ -278,10 +292,6 @@ func (r *restoration) describe(t *restoredTopic) {
 	r.result.Topics++
 	r.result.Partitions += len(t.logs)
 	r.Report(out)
-	if expired > 0 && !r.Rehearse {
-		r.warn("expired", "topic %s: the node will immediately delete %s from the bucket; --set retention.ms=-1 --set "+
-			"retention.bytes=-1 keeps them", t.Name, numFmt.Count(int64(expired), "expired segment"))
-	}
 	if below > 0 {
 		r.warn("below-start", "topic %s: the node will ignore %s below the log start offset; --keep-deleted restores "+
 			"those that are contiguous with the log", t.Name, numFmt.Count(int64(below), "segment"))

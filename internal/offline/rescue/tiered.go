@@ -1,6 +1,7 @@
 package rescue
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -145,6 +146,17 @@ func (u *undeletion) findRemote(topics []*deletedTopic) error {
 		}
 	}
 	return nil
+}
+
+// addRemoteTimestamps adds the timestamps of a partition's remote segments, which precede those of the local ones.
+func (u *undeletion) addRemoteTimestamps(t *deletedTopic, part *deletedPartition) {
+	segments := u.remote.Of(tier.PartitionID{Topic: t.name, TopicID: t.id, Partition: part.to.Partition}).Finished()
+	slices.SortFunc(segments, func(a, b tier.Segment) int { return cmp.Compare(a.StartOffset, b.StartOffset) })
+	for _, s := range segments {
+		if s.EndOffset >= part.start {
+			part.records.AddTimestamp(s.MaxTimestamp)
+		}
+	}
 }
 
 // tieredStart returns the log start offset of a tiered log without a checkpoint entry, given its local start offset. It

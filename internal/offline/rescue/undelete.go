@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/human"
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/target"
+	"tidemark/internal/offline/targetconfig"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/tier/state"
 	"tidemark/vfs"
@@ -263,6 +264,14 @@ func (u *undeletion) take(t *deletedTopic) error {
 				"export reads those from remote storage until retention deletes them", u.title(topic), missing)
 		}
 	}
+	var records targetconfig.Records
+	for _, part := range t.partitions {
+		records.Merge(part.records)
+	}
+	if t.configs == nil {
+		t.configs = map[string]string{}
+	}
+	u.keepInPlace(u.node.stored.Image, u.node.home.path, t.newName, t.configs, t.deletedMs, records).ApplyTo(t.configs)
 	u.topics = append(u.topics, t)
 	u.Report(Topic{Type: "topic", Topic: t.name, TopicID: t.id.String(), RestoredAs: t.newName, DeletedMs: t.deletedMs,
 		Partitions: len(t.partitions), SizeBytes: t.size, Configs: t.configs})

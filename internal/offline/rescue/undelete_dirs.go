@@ -6,14 +6,17 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/target"
+	"tidemark/internal/offline/targetconfig"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/logdir"
 )
 
 // deletedPartition is a partition that is being restored.
 type deletedPartition struct {
 	from, to         *partitionDir // from is nil if the directory is gone
 	start, end, size int64
+	records          targetconfig.Records
 }
 
 // findPartitions fills t.partitions, and returns the numbers of those whose directory is gone.
@@ -40,11 +43,15 @@ func (u *undeletion) findPartition(t *deletedTopic, number int32) (part deletedP
 	part.to = part.from.dir.liveDir(t.newName, number, t.id)
 	err = u.readLog(part.from, func(l *storedLog) (err error) {
 		part.end, part.size = l.EndOffset(), sizeOf(l.segments)
-		if part.start, err = l.deletedStart(); err == nil && target.IsTiered(t.configs) {
+		if part.start, err = target.DeletedStart(l.fs, part.from.path); err == nil && target.IsTiered(t.configs) {
 			part.start, err = u.tieredStart(t, part.from, l, part.start)
 		}
-		if err != nil || !t.exists {
+		if err != nil {
 			return err
+		}
+		if !t.exists {
+			u.addRemoteTimestamps(t, &part)
+			return l.addTimestamps(&part.records, part.start, part.end)
 		}
 		start, err := l.startOffset(part.from)
 		part.start = max(part.start, start)
@@ -82,7 +89,10 @@ func (u *undeletion) planDirs(topics []*deletedTopic) {
 					if t.exists { // the checkpoint entries for the old name were needed until now
 						u.node.dropCheckpoints(kafka.TopicPartition{Topic: t.name, Partition: part.to.Partition})
 					}
-					return u.rename(part.from, part.to.path)
+					if err := u.rename(part.from, part.to.path); err != nil {
+						return err
+					}
+					return logdir.RemoveStartMarkers(u.FS, part.to.path) // the checkpoint has replaced them
 				}})
 		}
 	}
@@ -101,7 +111,7 @@ func (u *undeletion) recoverLog(t *deletedTopic, part deletedPartition, read fun
 			return err
 		}
 		if offset, isCorrupt := log.FirstCorruption(); isCorrupt {
-			u.warn("damage", "%v is corrupt at offset %d; see tidemark log verify", part.to.key(), offset)
+			u.warnIncomplete("damage", "%v is corrupt at offset %d; see tidemark log verify", part.to.key(), offset)
 		}
 		state := *t.states[old.Partition]
 		epoch, _ := log.LatestEpoch()

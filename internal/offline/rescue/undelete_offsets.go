@@ -27,11 +27,7 @@ func (u *undeletion) planOffsets() error {
 			groups = append(groups, c.key.Group)
 		}
 		slices.Sort(groups)
-		change := func() error {
-			return u.changeLog(f, configs, f.checkpointed(checkpoint.RecoveryPointFile), func(log *commitlog.Log) error {
-				return u.appendCommits(log, lost)
-			})
-		}
+		change := func() error { return u.restoreCommits(f, configs, lost, func(*commitlog.Log) {}) }
 		u.add(step{file: f.path, what: fmt.Sprintf("restore the committed offsets of %q", slices.Compact(groups)),
 			do: func() error { return u.withoutCleanMarker(f.dir, change) }})
 	}
@@ -97,7 +93,7 @@ func (u *undeletion) offsetChanges(f *partitionDir) (changes []offsetCommit, err
 			c.key.Topic = t.newName
 			if t.replaces != nil {
 				// Without a topic id, the record's new timestamp would attribute it to the replaced topic.
-				c.offset.TopicID, c.offset.ExpireMs = t.id, -1 // no record version has both fields
+				c.offset.TopicID = t.id
 			}
 			own[c.key] = c
 		}

@@ -41,11 +41,12 @@ func (s *Settings) readMetadata(dir string) *Metadata {
 		return &Metadata{LogDir: logDir, Image: metadata.NewImage(), node: s.node}
 	}
 	image, err := metalog.ReadImage(s.fsys, logDir)
-	return &Metadata{LogDir: logDir, Image: image, Complete: err == nil, node: s.withDynamic(image, logDir)}
+	return &Metadata{LogDir: logDir, Image: image, Complete: err == nil, node: s.NodeWith(image, logDir)}
 }
 
-// withDynamic applies the dynamic configs of the cluster, and of the broker that owns a log directory.
-func (s *Settings) withDynamic(image *metadata.Image, logDir string) *config.Node {
+// NodeWith returns the broker's configuration with the dynamic configs of the cluster, and of the broker that owns a
+// log directory.
+func (s *Settings) NodeWith(image *metadata.Image, logDir string) *config.Node {
 	id := s.properties["node.id"]
 	if m, err := checkpoint.ReadMetaProperties(s.fsys, filepath.Join(logDir, checkpoint.MetaPropertiesFile)); err == nil {
 		id = strconv.Itoa(int(m.NodeID))

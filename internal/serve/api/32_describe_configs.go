@@ -165,7 +165,11 @@ func (a *API) topicConfigs(name string, stored map[string]string) ([]config.Entr
 	if a.Metadata.Image().Topic(name) == nil {
 		return nil, kerr.UnknownTopicOrPartition
 	}
-	return a.Node().DescribeTopic(stored)
+	entries, err := a.Node().DescribeTopic(stored)
+	for i := range entries {
+		entries[i].ReadOnly = entries[i].ReadOnly || a.ReadOnly
+	}
+	return entries, err
 }
 
 // checkOwnID rejects a name that is not this node's id, because a node knows only its own static configs. noun is

@@ -38,6 +38,8 @@ type Metadata interface {
 type Options struct {
 	// Rejects reports whether requests with an API key must close their connections now. It may be nil.
 	Rejects func(key int16) bool
+	// ReadOnly marks the configs of topics as read-only. That tells copy-topic that their retention has no effect.
+	ReadOnly bool
 
 	NodeID     int32
 	ClusterID  string

@@ -36,8 +36,7 @@ func (f *Fixture) FillOld(topic string, partitions int32, batches int, configs .
 	return records
 }
 
-// RestoreTwiceAtOnce starts two runs at the same time, with and without --append. Either may stop, but neither may
-// write a record twice.
+// RestoreTwiceAtOnce starts two runs at the same time. Either may stop, but neither may write a record twice.
 func (f *Fixture) RestoreTwiceAtOnce(rounds int) {
 	want := f.FillOld("twice", 2, 20)
 	f.BackUp()
@@ -45,9 +44,6 @@ func (f *Fixture) RestoreTwiceAtOnce(rounds int) {
 		name := fmt.Sprint("twice", round)
 		f.Create(name, 2, "retention.ms=-1")
 		flags := "--topic twice --apply --as " + name
-		if round%2 == 1 {
-			flags += " --append"
-		}
 		var runs sync.WaitGroup
 		for range 2 {
 			runs.Go(func() {

@@ -34,3 +34,9 @@ func TestRestoreGuideAndFaultsOnKafka(t *testing.T) {
 	restoreFixture(t, kafka).RestoreTwiceAtOnce(6)
 	restoreFixture(t, kafka).RestoreAfterLoss(kafka)
 }
+
+func TestOldRecordsStayOnKafka(t *testing.T) {
+	t.Parallel()
+	kafka := node.Start(t, node.Kafka{}, node.Quick, singleReplicas, restoretest.RetentionSettings)
+	restoreFixture(t, kafka).KeepOldRecords()
+}

@@ -29,13 +29,14 @@ import (
 
 const restoreHelp = `Restore uses the last restore point, unless you pass --time or --point. Without --apply, it
 only verifies the records and prints what it would do. If it is interrupted, run it again.
+A retention limit that would delete records at once is turned off, unless you --set it, and
+restored offsets get a new commit time.
 
 With --bootstrap-server or --command-config, it restores one --topic into a running Tidemark or
 Kafka cluster, by default from the last point that has the topic. It creates the topic, and
 copies the committed records with their partitions and timestamps. The records get new offsets,
 so it translates the committed offsets of the topic's groups, and prints how many records each
 will read again or skip. Stop their consumers first.
-A retention limit that would delete records at once is turned off, unless you --set it.
 With --offsets-only, it only sets each --group back to its offsets in the restore point.
 
 With DIR, which must be new or empty, it creates a node of a new cluster. Tidemark or Kafka can
@@ -43,17 +44,18 @@ start on DIR once the command has finished.
 
 For several nodes, run it on each, including dedicated controllers, with the same flags but
 the node's own --node-id. Pass --point, because a new backup changes which point is the last.
-Nodes whose contents differ get different cluster ids, and reject each other.
+Nodes whose contents differ get different cluster ids, and reject each other. The contents
+depend on the point's age in days, so a node that is restored later may need --restore-time.
 
 In DIR, records keep their offsets, and transactions that were open at the point are aborted.
 Later offsets are used again, so restart all clients. Tiered topics are restored to the local
-disk. The command reports the records that retention would delete; use --set to keep them.
+disk.
 
 With --json, it prints objects of type "action" and "warning", and a "summary". A restore into
 a cluster adds "source" and "group", and one into DIR adds "configChange" and "restoredNode".
 
-Exit status: 0 done; 1 a dry run, something is not restored, or retention will delete
-restored records; 2 the command failed or refused to run.`
+Exit status: 0 done; 1 a dry run, something is not restored, or a retention in --set will
+delete restored records; 2 the command failed or refused to run.`
 
 const restoreExample = `  tidemark backup restore /backup /var/lib/tidemark
   tidemark backup restore --apply --time "yesterday 14:29" /backup /var/lib/tidemark
@@ -67,7 +69,7 @@ type restoreFlags struct {
 	cluster                        topicrestore.Options
 	config                         cmdflags.Config // only its File; --set is for the restored topics
 	apply                          bool
-	time                           string
+	time, restoreTime              string
 	set, excluded, brokers, voters []string
 	changed                        func(flag string) bool
 }
@@ -78,7 +80,7 @@ func restoreCommand(o *options) *cobra.Command {
 		Use: "restore BACKUP [DIR]", Short: "Restore a node, a topic or a group's offsets (dry run without --apply)",
 		Long: restoreHelp, Example: restoreExample,
 		PreRunE: cmdflags.RejectEmpty("time", "topic", "exclude-topic", "brokers", "initial-controllers", "config",
-			"bootstrap-server", "command-config", "as", "group", "checkpoint-file"),
+			"restore-time", "bootstrap-server", "command-config", "as", "group", "checkpoint-file"),
 		Args: func(c *cobra.Command, args []string) error {
 			if err := b.checkDestination(c, args); err != nil || b.intoCluster() {
 				return err
@@ -111,11 +113,12 @@ func restoreCommand(o *options) *cobra.Command {
 	f.StringSliceVar(&b.brokers, "brokers", nil, "all brokers, each as `ID[:RACK]` (default: only this node)")
 	f.Int32SliceVar(&b.Controllers, "controllers", nil, "the `IDS` of a static quorum (default: the brokers)")
 	f.StringSliceVar(&b.voters, "initial-controllers", nil, "the voters of a dynamic quorum, each as `ID@HOST:PORT`")
+	f.StringVar(&b.restoreTime, "restore-time", "", "the `TIME` at which the first node was restored (default: now)")
 	f.Lookup("controllers").DefValue = ""
 	b.changed = f.Changed
 	o.completeTopics(c)
 	cmdflags.NoFiles(c, "time", "point", "exclude-topic", "set", "node-id", "brokers", "controllers",
-		"initial-controllers")
+		"initial-controllers", "restore-time")
 	b.addClusterFlags(o, c)
 	return c
 }
@@ -148,6 +151,13 @@ func (b *restoreFlags) run(ctx context.Context, o *options, r rescue.Options) (*
 	err = cmp.Or(b.readPoint(o, r.Zone), b.readConfigs(o), b.readBrokers(), b.readQuorum(server))
 	if err != nil {
 		return nil, err
+	}
+	if b.restoreTime != "" {
+		ms, err := o.ParseTime(b.restoreTime, r.Zone)
+		if err != nil {
+			return nil, fmt.Errorf("--restore-time: %w", err)
+		}
+		b.RestoreTimeMs = &ms
 	}
 	_, listed := b.Brokers[b.NodeID]
 	if roles := properties["process.roles"]; roles != "" && listed != slices.Contains(server.ProcessRoles, "broker") {

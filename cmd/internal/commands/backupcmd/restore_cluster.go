@@ -30,8 +30,6 @@ func (b *restoreFlags) addClusterFlags(o *options, c *cobra.Command) {
 		"restore the offsets of this `GROUP`; repeatable (default: all of the topic, or none with --as)")
 	f.BoolVar(&r.WithoutGroups, "without-groups", false, "restore no offsets into the running cluster")
 	f.BoolVar(&r.OffsetsOnly, "offsets-only", false, "restore only the offsets of --group, for topics that still exist")
-	f.BoolVar(&r.Append, "append", false,
-		"write the old records after those of other clients, which makes groups read records again")
 	f.StringVar(&r.CheckpointFile, "checkpoint-file", "", "keep the progress in this `FILE`, not in the running cluster")
 	f.DurationVar(&r.Timeout, "timeout", time.Minute, "retry a request to the running cluster for this `DURATION`")
 	cmdflags.NoFiles(c, "bootstrap-server", "as", "group", "timeout")
@@ -54,13 +52,13 @@ func (b *restoreFlags) reject(reason string, flags ...string) error {
 func (b *restoreFlags) checkDestination(c *cobra.Command, args []string) error {
 	switch {
 	case !b.intoCluster():
-		return b.reject("needs --bootstrap-server instead of DIR", "as", "group", "without-groups", "offsets-only", "append",
+		return b.reject("needs --bootstrap-server instead of DIR", "as", "group", "without-groups", "offsets-only",
 			"checkpoint-file", "timeout")
 	case len(args) == 2:
 		return errors.New("restore either into DIR, or into the cluster of --bootstrap-server or --command-config")
 	}
 	return cmp.Or(backupArgs(c, args), b.reject("applies only to a restore into DIR", "exclude-topic", "config", "node-id",
-		"brokers", "controllers", "initial-controllers"))
+		"brokers", "controllers", "initial-controllers", "restore-time"))
 }
 
 func (b *restoreFlags) readClusterFlags(topics []string) error {
@@ -74,7 +72,7 @@ func (b *restoreFlags) readClusterFlags(topics []string) error {
 	case r.OffsetsOnly && r.Groups == nil:
 		return errors.New("--offsets-only needs --group")
 	case r.OffsetsOnly:
-		return b.reject("cannot be combined with --offsets-only", "as", "set", "append", "without-groups", "checkpoint-file")
+		return b.reject("cannot be combined with --offsets-only", "as", "set", "without-groups", "checkpoint-file")
 	case r.Topic == "":
 		return errors.New("specify the topic with --topic, or pass --offsets-only with --group")
 	case r.WithoutGroups && r.Groups != nil:
@@ -100,6 +98,7 @@ func (b *restoreFlags) restoreIntoCluster(ctx context.Context, o *options) (err 
 	}
 	connection.Announce(o.Env, r.Settings["bootstrap.servers"])
 	r.Env, r.From, r.Configs, r.Apply = o.Env, b.From, b.Configs, b.apply
+	r.Connection = connection
 	r.Point, r.TimeMs, r.Time = b.Point, b.TimeMs, b.time
 	r.Report = func(v any) { o.printClusterRestore(v, r.Zone) }
 	r.Progress = o.OffsetsProgress

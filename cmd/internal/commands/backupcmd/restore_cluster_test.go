@@ -219,10 +219,9 @@ func TestLiveRestoreOfARecreatedTopic(t *testing.T) {
 	f.Expect(t.Context(), 2, "list --topic typo", `matches "typo"`)
 	f.Restore(2, "--topic orders --apply", "--point 1 (", " or --point 4 (")
 	f.Restore(2, "--topic orders --apply --point 1", "already has records")
-	f.Restore(2, "--topic orders --apply --point 1 --append --set cleanup.policy=compact", "would replace newer")
-	f.Restore(0, "--topic orders --apply --point 1 --append")
-	f.ExpectRecords(f.Read("orders"), slices.Insert(want, 0, newer))
-	f.ExpectOffsets("billing", "orders", 0, 1)
+	f.Restore(0, "--topic orders --apply --point 1 --as older")
+	f.ExpectRecords(f.Read("older"), want)
+	f.ExpectRecords(f.Read("orders"), []*kgo.Record{newer})
 }
 
 func TestLiveRestoreStopsAtAnotherProducer(t *testing.T) {
@@ -242,9 +241,9 @@ func TestLiveRestoreStopsAtAnotherProducer(t *testing.T) {
 		for range 2 {
 			f.Restore(2, "--topic orders --apply", "records of other clients")
 		}
-		f.Restore(0, "--topic orders --apply --append")
-		f.ExpectRecords(f.Read("orders"), slices.Insert(want, 3+position, other))
-		f.ExpectOffsets("billing", "orders", 3, int64(position))
+		f.ExpectOffsets("billing", "orders")
+		f.Restore(0, "--topic orders --apply --as older")
+		f.ExpectRecords(f.Read("older"), want)
 	}
 }
 

@@ -31,6 +31,7 @@ var (
 // as much in the target as in the source, and avoids compressing them again.
 type batcher struct {
 	offsets  offsetRange // the records outside it are dropped
+	omitted  offsetSet   // so are these
 	maxBytes int         // of a batch in the target
 	sizes    batchSizes
 	// emit receives the batches in order. The data of a stored batch is valid only during the call.
@@ -82,7 +83,7 @@ func NeedsOnlyHeader(h *record.Header) bool {
 
 func (b *batcher) canReuse(in fetchedBatch) bool {
 	return NeedsOnlyHeader(&in.Header) && b.offsets.start <= in.BaseOffset && in.LastOffset < b.offsets.end &&
-		(len(in.data) <= b.maxBytes || in.Count == 1)
+		(len(in.data) <= b.maxBytes || in.Count == 1) && !b.omitted.overlaps(in.BaseOffset, in.LastOffset)
 }
 
 // encode keeps the codec of the source. A record above the limit is accepted only if it compresses well, so it gets the
@@ -96,7 +97,7 @@ func (b *batcher) encode(in fetchedBatch) error {
 	}
 	limit := min(b.maxBytes, maxEncodedBytes) - record.HeaderSize
 	return eachRecord(in.data, func(r *record.Record) error {
-		if r.Offset < b.offsets.start || r.Offset >= b.offsets.end {
+		if r.Offset < b.offsets.start || r.Offset >= b.offsets.end || b.omitted.overlaps(r.Offset, r.Offset) {
 			return nil
 		}
 		size := MaxSize(r)

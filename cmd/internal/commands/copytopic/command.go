@@ -21,6 +21,8 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/client/clusterlog"
+	"tidemark/internal/human/shell"
+	"tidemark/internal/kafka"
 )
 
 const help = `Copy-topic reads the records that a topic currently has, and writes them to a topic in another
@@ -31,8 +33,9 @@ Records keep their partition, order, key, value, headers and timestamp. They get
 and are written outside any transaction. Configs and consumer group offsets are not copied.
 If compaction may have replaced records during the copy, the newer records are copied too.
 
-Create the target topic first, with at least as many partitions. Its retention applies to the
-original timestamps, and message.timestamp.type=LogAppendTime would overwrite them.
+Create the target topic first, with at least as many partitions. If its configs would delete
+records that the source keeps, or replace or reject their timestamps, the command writes
+nothing, and prints the command that fixes them. That needs DescribeConfigs on the target.
 
 Records of aborted transactions are skipped. If a transaction is open, you must
 pass --isolation: read_committed stops before the transaction, and read_uncommitted copies
@@ -71,6 +74,8 @@ type options struct {
 	topicID, checkpointFile        string
 	appends, json                  bool
 	startOffsets                   map[string]int64 // by partition
+	skipOffsets                    []string
+	newTimestamps, allowsDeletion  bool
 	timeout                        time.Duration
 }
 
@@ -81,6 +86,8 @@ type copier struct {
 	source *topic
 	logs   []clusterSource // by partition
 	store  optionalStore
+	// configsCommand starts a kafka-configs command for the target cluster.
+	configsCommand shell.Command
 
 	progressMu   sync.Mutex
 	lastProgress time.Time
@@ -105,6 +112,10 @@ func Command(env *cli.Env) *cobra.Command {
 	f.StringToInt64Var(&o.startOffsets, "start-offsets", nil,
 		"skip the records of the source before these offsets, given as `PARTITION=OFFSET,...`")
 	f.Lookup("start-offsets").DefValue = ""
+	f.StringSliceVar(&o.skipOffsets, "skip-offsets", nil,
+		"skip these offsets of the source, given as `PARTITION=FIRST-LAST,...`")
+	f.BoolVar(&o.newTimestamps, "new-timestamps", false, "let a target with LogAppendTime replace the timestamps")
+	f.BoolVar(&o.allowsDeletion, "allow-deletion", false, "let the target's retention or compaction delete copied records")
 	f.StringVar(&o.checkpointFile, "checkpoint-file", "", "keep the progress in this `file`, not in the target cluster")
 	f.DurationVar(&o.timeout, "timeout", time.Minute, "fail after this `duration` without progress")
 	f.BoolVar(&o.json, "json", false, "print one JSON object per partition instead of text")
@@ -166,6 +177,7 @@ func (o options) run(ctx context.Context, env *cli.Env) error {
 	o.from, o.to = from["bootstrap.servers"], to["bootstrap.servers"]
 	c := &copier{options: o, lastProgress: env.Now(), store: optionalStore{env: env},
 		source: &topic{admin: reader, name: o.topic, timeout: o.timeout, settings: from}}
+	c.configsCommand = o.targetConnection().Command("kafka-configs", to)
 	c.writer = writer{env: env, beforeWrite: c.store.save, afterWrite: c.reportProgress,
 		target: &topic{admin: client, name: o.as, timeout: o.timeout, settings: to}}
 	ctx, exitStatus := cli.Interruptible(ctx)
@@ -189,6 +201,9 @@ func (c *copier) copyTopic(ctx context.Context) (complete bool) {
 		return false
 	}
 	defer reader.Close()
+	reader.OnTrailingGap = func(from, to int64, in kafka.TopicPartition) {
+		c.env.Advise("%s: the log ends in an offset gap: %v hold no records", in, offsetRange{from, to})
+	}
 	for _, p := range c.partitions {
 		c.logs = append(c.logs, c.source.open(reader, p.id, p.remaining()))
 		p.log = c.logs[p.id]

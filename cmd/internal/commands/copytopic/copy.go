@@ -49,15 +49,19 @@ type partition struct {
 	checkpoint
 	id      int32
 	log     scan.Source
+	first   int64       // the offset in the source at which the first run began, or else the log start offset
 	end     int64       // end offset in the source, exclusive
 	skipped offsetRange // offsets skipped by --start-offsets
+	omitted offsetSet   // offsets skipped by --skip-offsets
 	// ahead is the number of records from Next on that the target has already. Records includes them.
 	ahead int64
 
 	pipeline  *pipeline // on which the leader has last shown that it knows the producer, or nil
 	checkedAt time.Time // when the target last confirmed TargetOffset; zero after a failure
 	expired   bool      // the leader has rejected the producer as unknown, as Kafka did before 2.5
-	exclusive bool      // a record of another client stops the copy
+	// acknowledged is the highest source offset up to which a response has accepted batches, confirmed or not.
+	acknowledged int64
+	exclusive    bool // a record of another client stops the copy
 
 	unconfirmed bool  // the remaining offsets may be an offset gap
 	sizeErr     error // why the size of the log did not confirm that gap
@@ -119,7 +123,7 @@ func (w *writer) copyPartition(ctx context.Context, p *partition, end int64) err
 		p.Producer = &created
 	}
 	win := &window{writer: w, partition: p}
-	b := &batcher{offsets: offsetRange{p.Next, end}, maxBytes: w.maxBytes, sizes: pipelinedSizes,
+	b := &batcher{offsets: offsetRange{p.Next, end}, omitted: p.omitted, maxBytes: w.maxBytes, sizes: pipelinedSizes,
 		emit: func(b batch) error { return win.add(ctx, b) }}
 	if !p.Producer.idempotent() {
 		b.sizes = serialSizes

@@ -591,3 +591,22 @@ func TestTransactions(t *testing.T) {
 	f.succeeds("--append --isolation read_uncommitted")
 	f.expectTarget("b0", "a1", "b2", "a0", "b0", "a1", "b1", "a2", "b2", "open", "")
 }
+
+// The second window fails after the timeout has passed, but also after the target has accepted one of its batches.
+func TestEachResponseCountsAsProgress(t *testing.T) {
+	f := newFixture(t, smallBatches)
+	c := f.client(kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ManualFlushing())
+	var want []string
+	for i := range 2*maxWindowBatches + 4 {
+		want = append(want, fmt.Sprintf("%-100d", i))
+		c.Produce(t.Context(), kgo.StringRecord(want[i]), nil)
+	}
+	must.Succeed(t, c.Flush(t.Context()))
+	failure := f.Inject(kmsg.Produce, tidemarktest.Fault{Match: writes(2*maxWindowBatches + 2), Times: 1,
+		Err: kerr.NotEnoughReplicas})
+	f.succeeds("--timeout 1ns --checkpoint-file " + filepath.Join(t.TempDir(), "progress"))
+	f.expectTarget(want...)
+	if failure.Hits() != 1 {
+		t.Error("no batch has failed")
+	}
+}

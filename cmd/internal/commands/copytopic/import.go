@@ -35,7 +35,6 @@ type ImportOptions struct {
 	Settings       cli.Properties // of the client
 	Timeout        time.Duration  // how long a request is retried
 	CheckpointFile string         // replaces the group if it is set
-	Append         bool           // continue after the records of other clients
 }
 
 // ImportSource is a partition that never changes. It must end right after its last committed record.
@@ -165,10 +164,11 @@ func (m *Import) saveIfNeeded(ctx context.Context, id int32, c checkpoint) error
 const maxCopyAttempts = 3
 
 // Copy writes the remaining records, and then checks that the target has all. It passes the number of source offsets to
-// progress, from several goroutines. Without Append, it returns [ErrOtherRecords] after the first write that follows a
-// record of another client.
+// progress, from several goroutines. It returns [ErrOtherRecords] after the first write that follows a record
+// of another client.
 func (m *Import) Copy(ctx context.Context, progress func(offsets int64)) error {
-	m.maxBytes = maxBatchBytes(ctx, m.target)
+	configs, _, _ := m.target.describeConfigs(ctx) // the size has a default
+	m.maxBytes = maxBatchBytes(configs)
 	reported := make([]int64, len(m.partitions))
 	m.afterWrite = func(p *partition) error {
 		progress(p.Next - p.Start - reported[p.id])
@@ -188,7 +188,7 @@ func (m *Import) Copy(ctx context.Context, progress func(offsets int64)) error {
 		if err != nil {
 			return err
 		}
-		if mixed && !m.options.Append {
+		if mixed {
 			return fmt.Errorf("%w, and %w or an offset gap in their place", errLost, ErrOtherRecords)
 		}
 	}
@@ -204,7 +204,7 @@ func (m *Import) copyRemaining(ctx context.Context) error {
 			p.Next = p.end
 			return m.afterWrite(p)
 		}
-		p.exclusive = !m.options.Append
+		p.exclusive = true
 		return m.copyPartition(ctx, p, p.end)
 	})
 	if errors.Is(err, ErrOtherRecords) && errors.Is(m.store.checkOtherRun(ctx), ErrOtherRun) {
@@ -232,7 +232,7 @@ func (m *Import) verify(ctx context.Context) error {
 	if err := m.target.findOffsets(ctx); err != nil {
 		return err
 	}
-	return m.eachInTarget(ctx, func(reader *targetReader, p *partition) error {
+	return m.eachInTarget(ctx, func(reader *topicReader, p *partition) error {
 		holds, err := reader.holds(p.id, p.checkpoint, m.target.offsets[p.id], true)
 		if err == nil && (!holds || !m.isComplete(p)) {
 			return errLost

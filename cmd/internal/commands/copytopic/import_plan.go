@@ -30,7 +30,7 @@ func (m *Import) Plan(ctx context.Context, sources []ImportSource) (bool, error)
 	}
 	var mixed atomic.Bool
 	mixed.Store(state.State == nil && m.target.hasRecords())
-	err := m.eachInTarget(ctx, func(reader *targetReader, p *partition) error {
+	err := m.eachInTarget(ctx, func(reader *topicReader, p *partition) error {
 		others, err := m.locate(reader, p)
 		p.ahead = p.Records
 		p.Sent = nil
@@ -46,7 +46,7 @@ func (m *Import) Plan(ctx context.Context, sources []ImportSource) (bool, error)
 }
 
 // eachInTarget visits the partitions that exist in the target, several at once.
-func (m *Import) eachInTarget(ctx context.Context, visit func(*targetReader, *partition) error) error {
+func (m *Import) eachInTarget(ctx context.Context, visit func(*topicReader, *partition) error) error {
 	reader := m.target.newReader(ctx)
 	defer reader.close()
 	return parallel.For(maxParallel, min(len(m.partitions), len(m.target.offsets)), func(i int) error {
@@ -86,17 +86,18 @@ func (m *Import) savedCheckpoint(id int32) checkpoint {
 func (m *Import) isComplete(p *partition) bool { return p.Records >= m.sources[p.id].Records }
 
 // locate moves a partition to the last of its records in the target, and reports whether other clients have written
-// after its checkpoint. Without Append, it does not search among their records.
+// after its checkpoint. It does not search among their records, unless its own have no producer id.
 //
 // It first guesses that every offset from TargetStart on holds a record of the source, and tests that guess against the
 // target. If the test fails, the partition continues from its checkpoint, or from the start if the target has lost
 // records of the checkpoint.
-func (m *Import) locate(reader *targetReader, p *partition) (others bool, err error) {
+func (m *Import) locate(reader *topicReader, p *partition) (others bool, err error) {
 	existing := m.target.offsets[p.id]
 	_, saved := m.store.checkpoint(p.id)
 	switch {
 	case !saved && m.store.state().Shared == nil:
-		return m.locateFirstRun(reader, p)
+		m.locateFirstRun(reader, p)
+		return false, nil
 	case existing.end < p.TargetStart || existing.empty() && existing.end > p.TargetOffset && !m.isComplete(p):
 		// No record is left that could show the progress, and none can be duplicated.
 		p.checkpoint = checkpoint{Start: p.Start, Next: p.Start, Producer: p.Producer.restarted(),
@@ -119,7 +120,7 @@ func (m *Import) locate(reader *targetReader, p *partition) (others bool, err er
 	case guess.Records <= p.Records: // the checkpoint itself is no longer true
 		p.advance(-p.Records, p.TargetStart)
 	}
-	if m.isComplete(p) || !m.options.Append && p.Producer.idempotent() {
+	if m.isComplete(p) || p.Producer.idempotent() {
 		return existing.end > p.TargetOffset, nil
 	}
 	return reader.findWritten(p, existing)
@@ -127,12 +128,10 @@ func (m *Import) locate(reader *targetReader, p *partition) (others bool, err er
 
 // locateFirstRun starts at the end of the target. That may already have the records, from a run whose checkpoints are
 // elsewhere or have expired.
-func (m *Import) locateFirstRun(reader *targetReader, p *partition) (others bool, err error) {
+func (m *Import) locateFirstRun(reader *topicReader, p *partition) {
 	existing := m.target.offsets[p.id]
 	p.TargetStart, p.TargetOffset = existing.start, existing.start
-	if m.options.Append {
-		others, err = reader.findWritten(p, existing)
-	} else if !existing.empty() {
+	if !existing.empty() {
 		guess := p.checkpoint
 		records := min(existing.end-existing.start, m.sources[p.id].Records)
 		guess.advance(records, existing.start+records)
@@ -143,7 +142,6 @@ func (m *Import) locateFirstRun(reader *targetReader, p *partition) (others bool
 	if p.Records == 0 {
 		p.TargetOffset = existing.end
 	}
-	return others, err
 }
 
 // Complete reports whether the target has, or once had, all records.

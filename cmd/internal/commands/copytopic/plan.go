@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"tidemark/internal/human"
 	"tidemark/internal/kafka"
 )
@@ -21,7 +19,7 @@ func (c *copier) plan(ctx context.Context) error {
 			c.from, id, c.topicID)
 	}
 	for i, r := range c.source.offsets {
-		c.partitions = append(c.partitions, &partition{id: int32(i), end: r.end,
+		c.partitions = append(c.partitions, &partition{id: int32(i), first: r.start, end: r.end,
 			checkpoint: checkpoint{Start: r.start, Next: r.start, Uncommitted: c.isolation == uncommitted}})
 	}
 	if err := c.endAtOpenTransactions(ctx); err != nil {
@@ -39,8 +37,13 @@ func (c *copier) plan(ctx context.Context) error {
 	if err := c.resume(ctx); err != nil {
 		return err
 	}
-	c.maxBytes = maxBatchBytes(ctx, c.target)
-	return c.applyStartOffsets()
+	if err := c.applyStartOffsets(); err != nil {
+		return err
+	}
+	if err := c.applySkipOffsets(); err != nil {
+		return err
+	}
+	return c.checkConfigs(ctx)
 }
 
 // endAtOpenTransactions stops at an open transaction only if the user asked for that, because it also omits the later
@@ -74,6 +77,7 @@ func (c *copier) applyStartOffsets() error {
 		if offset < 0 || offset > p.end {
 			return fmt.Errorf("--start-offsets: the offset of partition %d must be from 0 to %d", id, p.end)
 		}
+		p.first = max(p.first, offset)
 		if offset > p.Next { // with the old producer, the broker could mistake the next batch for one that was sent
 			p.skipped = offsetRange{p.Next, offset}
 			p.Next = offset
@@ -89,22 +93,4 @@ func (c *copier) applyStartOffsets() error {
 		}
 	}
 	return nil
-}
-
-// maxBatchBytes returns the topic's max.message.bytes, or Kafka's default if that is not readable.
-func maxBatchBytes(ctx context.Context, t *topic) int {
-	limit := 1<<20 + 12
-	var described kadm.ResourceConfigs
-	_ = t.retry(ctx, func() (err error) { // a batch that turns out to be too large is split
-		described, err = t.calls().DescribeTopicConfigs(ctx, t.name)
-		return err
-	})
-	for _, resource := range described {
-		for _, c := range resource.Configs {
-			if n, err := strconv.Atoi(c.MaybeValue()); c.Key == "max.message.bytes" && err == nil {
-				limit = n
-			}
-		}
-	}
-	return limit
 }

@@ -25,9 +25,6 @@ func (t *topic) connectReader(ctx context.Context) (*clusterlog.Cluster, error) 
 		return nil, err
 	}
 	reader.Timeout = t.timeout
-	reader.OnTrailingGap = func(from, to int64, in kafka.TopicPartition) {
-		t.admin.Env().Advise("%s: the log ends in an offset gap: %v hold no records", in, offsetRange{from, to})
-	}
 	return reader, nil
 }
 

@@ -107,7 +107,7 @@ func (c *copier) loadCheckpoints(ctx context.Context) (map[int32]checkpoint, err
 
 // resumePartition searches the target for the records that were sent last. It reports whether other clients have
 // written since the checkpoint.
-func (c *copier) resumePartition(reader *targetReader, p *partition, last checkpoint) (others bool, err error) {
+func (c *copier) resumePartition(reader *topicReader, p *partition, last checkpoint) (others bool, err error) {
 	existing := c.target.offsets[p.id]
 	switch {
 	case len(last.Sent) > 0 && last.Producer == nil:

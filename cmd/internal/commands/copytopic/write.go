@@ -16,10 +16,11 @@ import (
 func (w *writer) write(ctx context.Context, p *partition, batches []batch) error {
 	t := w.target
 	for len(batches) > 0 {
-		records := p.Records
+		records, acknowledged := p.Records, p.acknowledged
 		err := t.leaders.Retry(ctx, t.timeout, t.partition(p.id), func(kmsg.Requestor) (err error) {
 			batches, err = w.attempt(ctx, p, batches)
-			if p.Records > records && cli.IsTemporary(err) { // progress starts the timeout again
+			progressed := p.Records > records || p.acknowledged > acknowledged
+			if progressed && cli.IsTemporary(err) { // progress starts the timeout again
 				return nil
 			}
 			return err
@@ -131,7 +132,7 @@ func (p *partition) number(batches []batch) error {
 func (p *partition) send(ctx context.Context, line *pipeline, batches []batch) ([]batch, error) {
 	var outcomes []outcome
 	if p.pipeline != line {
-		outcomes = line.write(ctx, p.id, batches[:1])
+		outcomes = p.transmit(ctx, line, batches[:1])
 		if err := outcomes[0].err; err != nil && !outOfSequence(err) {
 			return batches, p.failure(batches[:1], outcomes)
 		}
@@ -144,12 +145,24 @@ func (p *partition) send(ctx context.Context, line *pipeline, batches []batch) (
 		}
 	}
 	if len(batches) > len(outcomes) {
-		outcomes = append(outcomes, line.write(ctx, p.id, batches[len(outcomes):])...)
+		outcomes = append(outcomes, p.transmit(ctx, line, batches[len(outcomes):])...)
 	}
 	if err := p.failure(batches, outcomes); err != nil {
 		return batches, err
 	}
 	return nil, p.confirm(batches, outcomes)
+}
+
+// transmit counts every successful response as progress, because a slow window can take longer than the timeout. A
+// batch counts only once, so that a window whose last batch always fails still times out.
+func (p *partition) transmit(ctx context.Context, line *pipeline, batches []batch) []outcome {
+	outcomes := line.write(ctx, p.id, batches)
+	for i, o := range outcomes {
+		if o.err == nil {
+			p.acknowledged = max(p.acknowledged, batches[i].end)
+		}
+	}
+	return outcomes
 }
 
 // failure returns nil if the last batch has succeeded. A batch before it that is out of sequence is then one that the

@@ -109,7 +109,7 @@ func (w *writer) readTarget(ctx context.Context, p *partition, existing offsetRa
 
 // findWritten advances past the records of the partition's producer that the target has from TargetOffset on. It
 // reports whether other clients have written there.
-func (r *targetReader) findWritten(p *partition, existing offsetRange) (others bool, err error) {
+func (r *topicReader) findWritten(p *partition, existing offsetRange) (others bool, err error) {
 	unknown := offsetRange{max(existing.start, p.TargetOffset), existing.end}
 	if unknown.empty() || p.Producer == nil || !p.Producer.idempotent() && p.Sent == nil {
 		return !unknown.empty(), nil
@@ -142,7 +142,7 @@ func (r *targetReader) findWritten(p *partition, existing offsetRange) (others b
 // holds reports whether the target has the last record of a checkpoint with the right sequence number, which proves all
 // earlier ones. If that record has no sequence number, or retention or compaction may have removed it, the result is
 // the assumed one.
-func (r *targetReader) holds(id int32, c checkpoint, existing offsetRange, assumed bool) (bool, error) {
+func (r *topicReader) holds(id int32, c checkpoint, existing offsetRange, assumed bool) (bool, error) {
 	last := offsetRange{c.TargetOffset - 1, c.TargetOffset}
 	switch {
 	case existing.end < last.end:
@@ -171,16 +171,16 @@ func (r *targetReader) holds(id int32, c checkpoint, existing offsetRange, assum
 	return assumed && log.IsCompacted(), nil // a power loss can leave an offset gap too
 }
 
-// targetReader reads the offsets of the target that were looked up before its first use. It connects only if needed,
+// topicReader reads the offsets of a topic that were looked up before its first use. It connects only if needed,
 // and is safe for concurrent use.
-type targetReader struct {
+type topicReader struct {
 	topic     *topic
 	connect   func() (*clusterlog.Cluster, error)
 	connected *clusterlog.Cluster
 }
 
-func (t *topic) newReader(ctx context.Context) *targetReader {
-	r := &targetReader{topic: t}
+func (t *topic) newReader(ctx context.Context) *topicReader {
+	r := &topicReader{topic: t}
 	r.connect = sync.OnceValues(func() (_ *clusterlog.Cluster, err error) {
 		r.connected, err = t.connectReader(ctx)
 		return r.connected, err
@@ -188,13 +188,13 @@ func (t *topic) newReader(ctx context.Context) *targetReader {
 	return r
 }
 
-func (r *targetReader) close() {
+func (r *topicReader) close() {
 	if r.connected != nil {
 		r.connected.Close()
 	}
 }
 
-func (r *targetReader) open(partition int32, offsets offsetRange) (clusterSource, error) {
+func (r *topicReader) open(partition int32, offsets offsetRange) (clusterSource, error) {
 	cluster, err := r.connect()
 	if err != nil {
 		return clusterSource{}, err

@@ -136,7 +136,7 @@ func TestRestoredNodeServesAndExtends(t *testing.T) {
 	s.expect("restore --apply BUCKET NEW", 2, "--old-cluster-is-gone")
 	s.expect("restore --apply --old-cluster-is-gone BUCKET DATA", 2, "is not empty")
 	s.expect("restore --apply --old-cluster-is-gone BUCKET BUCKET/node", 2, "overlap")
-	s.expect("restore --set retention.ms=1000 BUCKET NEW", 1, "will immediately delete")
+	s.expect("restore --set retention.ms=1000 BUCKET NEW", 1, "left: with --set retention.ms=1000")
 	s.expect("restore --topic none BUCKET NEW", 2, "no topic in the bucket matches")
 	if _, err := os.Stat(s.fresh); err == nil {
 		t.Fatal("a refused restore has made the directory")

@@ -8,8 +8,6 @@ import (
 	"tidemark/internal/kafka"
 )
 
-// No advice names the --append of a restore: it puts old records after new ones, and no offset is then
-// right for a group.
 const (
 	adviceForOtherRecords = "pass --as to restore to another name. To use this name, stop the topic's producers and " +
 		"consumers, save its records in another topic with tidemark copy-topic, delete it, run this command again, and " +
@@ -23,15 +21,18 @@ const (
 )
 
 // adviseNewerRecords prints how to add the records that the restore point lacks from the directories of the deleted
-// topic. The command starts after the last restored record, so it duplicates none.
+// topic. The command leaves out the restored records, so it duplicates none.
 func (r *topicRestore) adviseNewerRecords() {
-	var starts []string
-	for i, s := range r.sources {
-		if end := s.Info().End; end > 0 {
-			starts = append(starts, fmt.Sprintf("%d=%d", i, end))
+	var starts, skips []string
+	for i, c := range r.continuations {
+		if c.start > 0 {
+			starts = append(starts, fmt.Sprintf("%d=%d", i, c.start))
+		}
+		for _, restored := range c.restored {
+			skips = append(skips, fmt.Sprintf("%d=%d-%d", i, restored.start, restored.end-1))
 		}
 	}
-	command := r.Settings.Command("copy-topic").Flag("--from", "127.0.0.1:9192").Flag("--topic", r.Topic)
+	command := r.Connection.Command("copy-topic", r.Settings).Flag("--from", "127.0.0.1:9192").Flag("--topic", r.Topic)
 	if r.topic.ID != kafka.ZeroUUID { // the directories may be those of a later topic with the same name
 		command = command.Flag("--topic-id", r.topic.ID.String())
 	}
@@ -42,14 +43,12 @@ func (r *topicRestore) adviseNewerRecords() {
 	if starts != nil {
 		command = command.Flag("--start-offsets", strings.Join(starts, ","))
 	}
+	if skips != nil {
+		command = command.Flag("--skip-offsets", strings.Join(skips, ","))
+	}
 	r.warn(warning("newer-records", "records that were written in the %s since the restore point are not restored. If "+
 		"the brokers still have the directories %s-*-delete, save them now, serve them with tidemark serve --read-only "+
 		"DIR --listen 127.0.0.1:9192 --set tidemark.admin.listener=, and after the restore, before you start the "+
 		"producers, run: %s",
 		human.FormatDuration(r.source().AgeMs), r.Topic, command))
-	if r.undecided != nil {
-		r.warn(warning("open-transactions", "a transaction was open at the restore point in %s, so some records before "+
-			"those offsets may have been committed later; neither the restore nor that command copies them",
-			human.List(r.undecided)))
-	}
 }

@@ -124,7 +124,7 @@ func TestResumeRelease060(t *testing.T) {
 	released := release.Binary(t, "fd77b6f7")
 	const oneByOne = "max.message.bytes=700"
 	for _, stored := range []bool{false, true} {
-		for _, mode := range []string{"group", "file", "append"} {
+		for _, mode := range []string{"group", "file"} {
 			t.Run(fmt.Sprint("restore ", mode, " ", stored), func(t *testing.T) {
 				f := newFixture(t)
 				want := f.FillOld("orders", 3, 3, oneByOne)
@@ -132,16 +132,8 @@ func TestResumeRelease060(t *testing.T) {
 				f.BackUp()
 				f.Delete("orders")
 				flags, offsets := restore, []int64{9, 7, 2}
-				switch mode {
-				case "file":
+				if mode == "file" {
 					flags += "--checkpoint-file " + filepath.Join(t.TempDir(), "progress")
-				case "append":
-					others := []*kgo.Record{{Partition: 1}, {Partition: 2}}
-					f.Create("orders", 3)
-					f.Produce("orders", others...)
-					flags += "--append"
-					want = slices.Concat(want[:9], others[:1], want[9:18], others[1:], want[18:])
-					offsets = []int64{9, 0, 0}
 				}
 				f.kill(14, stored, released, "backup restore "+f.Dir+" --bootstrap-server "+f.Address+" "+flags)
 				f.interrupt(1, flags)

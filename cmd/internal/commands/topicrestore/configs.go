@@ -3,15 +3,14 @@ package topicrestore
 import (
 	"fmt"
 	"maps"
-	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"tidemark/internal/human"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/rescue"
+	"tidemark/internal/offline/targetconfig"
 )
 
 // topicConfigs are the effective configs of a topic in the target cluster.
@@ -22,17 +21,12 @@ type configValue struct {
 	own  bool // set for the topic, rather than inherited
 }
 
-// number returns -1 for a config that the cluster lacks, which means no limit.
-func (c topicConfigs) number(key string) int64 {
-	n, err := strconv.ParseInt(strings.TrimSpace(c[key].text), 10, 64)
-	if err != nil {
-		return -1
+func (c topicConfigs) values() targetconfig.Configs {
+	values := targetconfig.Configs{}
+	for key, value := range c {
+		values[key] = value.text
 	}
-	return n
-}
-
-func (c topicConfigs) hasPolicy(name string) bool {
-	return strings.Contains(c["cleanup.policy"].text, name)
+	return values
 }
 
 // configPlan says how the configs of the target change. A nil value stands for the broker's default.
@@ -58,27 +52,23 @@ func (r *topicRestore) planConfigs(current topicConfigs, wanted map[string]strin
 		p.final[key] = configValue{value, true}
 		delete(p.revert, key)
 	}
-	if r.Append && (p.final.hasPolicy("compact") || r.mixed && current.hasPolicy("compact")) {
-		return nil, fmt.Errorf("topic %s is compacted, so with --append, old values would replace newer ones: pass --as "+
-			"instead, to restore to another name", r.As)
-	}
-	if p.final.number("min.insync.replicas") > int64(replicas) && r.Configs["min.insync.replicas"] == "" {
+	if p.final.values().Number("min.insync.replicas") > int64(replicas) && r.Configs["min.insync.replicas"] == "" {
 		p.final["min.insync.replicas"] = configValue{fmt.Sprint(replicas), true}
 		p.warnings = append(p.warnings, warning("fewer-replicas", "min.insync.replicas of topic %s is reduced to %d, its "+
 			"replication factor", r.As, replicas))
 	}
-	if r.stats.tooVagueFor(p.final) {
+	if r.stats.tooVagueFor(p.final.values()) {
 		if err := r.surveyAll(true); err != nil {
 			return nil, err
 		}
 	}
-	r.planRetention(p, current)
+	r.planRetention(p)
 	during := maps.Clone(p.final)
-	for key, value := range r.stats.configsForCopy(p.final, r.now) {
-		during[key] = configValue{value, true}
-		p.revert[key] = nil
-		if p.final[key].own {
-			p.revert[key] = new(p.final[key].text)
+	for _, c := range r.configsForCopy(p.final.values()) {
+		during[c.Key] = configValue{c.New, true}
+		p.revert[c.Key] = nil
+		if p.final[c.Key].own {
+			p.revert[c.Key] = new(c.Old)
 		}
 	}
 	for key, value := range during {
@@ -106,66 +96,30 @@ func (r *topicRestore) inheritedConfigs() map[string]string {
 
 // planRetention turns off a limit that would delete restored records before consumers have had time to read them,
 // unless the user has set it.
-func (r *topicRestore) planRetention(p *configPlan, current topicConfigs) {
-	if !p.final.hasPolicy("delete") {
-		return
+func (r *topicRestore) planRetention(p *configPlan) {
+	topic := targetconfig.Topic{Configs: p.final.values(), Now: r.now}
+	records := r.stats.recordsIn(topic.Configs)
+	changes, warnings := rescue.KeepRecords(r.As, topic.ToKeep(records), r.Configs,
+		r.Connection.Command("kafka-configs", r.Settings))
+	p.warnings = append(p.warnings, warnings...)
+	for _, c := range changes {
+		p.final[c.Key] = configValue{c.New, true}
 	}
-	nowMs := r.now.UnixMilli()
-	size := r.stats.sizesIn(p.final).partition
-	for _, key := range []string{"retention.ms", "retention.bytes"} {
-		limit := p.final.number(key)
-		exceeded := size > limit || r.mixed // the size of the other records is unknown
-		if key == "retention.ms" {
-			shortened := current.number(key) < 0 || limit < current.number(key)
-			exceeded = r.stats.oldestMs < nowMs-limit+min(limit/2, time.Hour.Milliseconds()) || r.mixed && shortened
-		}
-		switch _, explicit := r.Configs[key]; {
-		case limit < 0:
-		case exceeded && explicit:
-			p.warnings = append(p.warnings, incomplete("expired", "with --set %s=%d, the brokers may delete records of topic "+
-				"%s at once", key, limit, r.As))
-		case exceeded:
-			p.final[key] = configValue{"-1", true}
-			command := r.Settings.Command("kafka-configs").Add("--alter").Flag("--topic", r.As).
-				Flag("--add-config", fmt.Sprint(key, "=", limit))
-			p.warnings = append(p.warnings, warning("retention-off", "topic %s gets %s=-1, because %d could delete records "+
-				"at once; when the consumers have caught up, run: %s", r.As, key, limit, command))
-		case key == "retention.ms" && r.stats.oldestMs < nowMs-limit+day.Milliseconds():
-			p.warnings = append(p.warnings, warning("expires", "retention.ms=%d applies to the original timestamps, so the "+
-				"oldest records of topic %s expire at %s", limit, r.As, human.FormatTime(r.stats.oldestMs+limit, r.Zone)))
-		}
+	topic.Configs = p.final.values()
+	if expiresMs := topic.ExpiresMs(records); r.now.UnixMilli() < expiresMs && expiresMs < r.now.Add(day).UnixMilli() {
+		p.warnings = append(p.warnings, warning("expires", "retention.ms=%s applies to the original timestamps, so the "+
+			"oldest records of topic %s expire at %s", topic.Configs["retention.ms"], r.As, human.FormatTime(expiresMs, r.Zone)))
 	}
 }
 
 const day = 24 * time.Hour
 
-// configsForCopy returns the changes with which a topic accepts the records unaltered. It returns only necessary ones,
-// because they need another permission.
-func (s recordStats) configsForCopy(c topicConfigs, now time.Time) map[string]string {
-	changes := map[string]string{}
-	if s.records == 0 {
+// configsForCopy returns only necessary changes, because they need another permission.
+func (r *topicRestore) configsForCopy(c targetconfig.Configs) targetconfig.Changes {
+	if r.stats.records == 0 {
 		return nil
 	}
-	if c["message.timestamp.type"].text == "LogAppendTime" {
-		changes["message.timestamp.type"] = "CreateTime"
-	}
-	// The margins allow for the duration of the copy, and for a broker's clock.
-	before := now.Add(day).UnixMilli() - s.oldestMs
-	after := s.newestMs - now.Add(-time.Minute).UnixMilli()
-	for kind, needed := range map[string]int64{"before": before, "after": after, "difference": max(before, after)} {
-		if key := "message.timestamp." + kind + ".max.ms"; 0 <= c.number(key) && c.number(key) < needed {
-			changes[key] = fmt.Sprint(int64(math.MaxInt64))
-		}
-	}
-	for _, key := range []string{"max.message.bytes", "segment.bytes"} {
-		if size := s.sizesIn(c).record; 0 <= c.number(key) && c.number(key) < size {
-			changes[key] = fmt.Sprint(min(size, math.MaxInt32))
-		}
-	}
-	if s.nullKeys && c.hasPolicy("compact") { // they were written before the topic was compacted
-		changes["cleanup.policy"], changes["retention.ms"], changes["retention.bytes"] = "delete", "-1", "-1"
-	}
-	return changes
+	return targetconfig.Topic{Configs: c, Now: r.now, WriteTime: day}.ToAccept(r.stats.recordsIn(c))
 }
 
 func formatConfigs(configs map[string]*string) string {

@@ -15,11 +15,7 @@ const maxParallelReads = 8
 
 // readRecords verifies the topic's records before anything is changed, and counts those that each group has consumed.
 func (r *topicRestore) readRecords() error {
-	saved := topicConfigs{}
-	for key, value := range r.topic.Configs {
-		saved[key] = configValue{text: value}
-	}
-	return r.surveyAll(recordStats{estimated: true}.tooVagueFor(saved))
+	return r.surveyAll(recordStats{estimated: true}.tooVagueFor(r.topic.Configs))
 }
 
 // surveyAll surveys every partition of the topic. If exact is set, it decompresses every batch, which takes more CPU
@@ -46,13 +42,11 @@ func (r *topicRestore) surveyAll(exact bool) error {
 		return err
 	}
 	r.stats = recordStats{oldestMs: math.MaxInt64}
-	r.sources, r.undecided = nil, nil
+	r.sources, r.continuations = nil, nil
 	for _, s := range surveys {
 		r.stats.addPartition(s.stats)
 		r.sources = append(r.sources, s.importSource())
-		if s.omitsEarlierRecords() {
-			r.undecided = append(r.undecided, s.log.Name.String())
-		}
+		r.continuations = append(r.continuations, s.continuation())
 	}
 	return nil
 }

@@ -28,15 +28,15 @@ type topicRestore struct {
 	target *copytopic.Import
 	state  state
 
-	history   backup.History
-	topic     *backup.Topic
-	groups    []*group // whose offsets remain to be restored
-	sources   []copytopic.ImportSource
-	restored  []*group // by an earlier run
-	unmoved   []*group // the other groups that read the topic
-	undecided []string // the partitions that may omit a record before their last restored one
-	stats     recordStats
-	mixed     bool // the target has records of other clients before restored ones
+	history  backup.History
+	topic    *backup.Topic
+	groups   []*group // whose offsets remain to be restored
+	sources  []copytopic.ImportSource
+	restored []*group // by an earlier run
+	unmoved  []*group // the other groups that read the topic
+	stats    recordStats
+
+	continuations []continuation // by partition
 }
 
 func (r *topicRestore) restore() error {
@@ -74,15 +74,16 @@ func (r *topicRestore) checkOtherRun() error {
 	return r.target.CheckOtherRun(r.ctx)
 }
 
-func (r *topicRestore) planCopy() (err error) {
-	if r.mixed, err = r.target.Plan(r.ctx, r.sources); err != nil {
+func (r *topicRestore) planCopy() error {
+	mixed, err := r.target.Plan(r.ctx, r.sources)
+	if err != nil {
 		return err
 	}
 	if r.state.Copied && !r.target.Complete() {
 		r.warn(warning("lost", "topic %s has lost records that an earlier run had restored", r.As))
 		r.state.Copied = false
 	}
-	if !r.mixed || r.Append || r.state.Copied {
+	if !mixed || r.state.Copied {
 		return nil
 	}
 	if own, _ := r.target.Copied(); own > 0 && r.target.State() == nil {

@@ -173,10 +173,10 @@ func TestLostBatchIsWrittenAgain(t *testing.T) {
 }
 
 func TestResume(t *testing.T) {
-	for _, name := range []string{"plain", "file", "append", "no idempotence", "no idempotence, append, zstd"} {
+	for _, name := range []string{"plain", "file", "no idempotence", "no idempotence, zstd"} {
 		t.Run(name, func(t *testing.T) {
 			f, want := deleted(t)
-			flags, offset := restore, int64(20)
+			flags := restore
 			if name == "file" {
 				flags += "--checkpoint-file " + filepath.Join(t.TempDir(), "progress")
 			}
@@ -188,19 +188,10 @@ func TestResume(t *testing.T) {
 				flags += "--set compression.type=zstd "
 			}
 			f.interrupt(4, flags)
-			if strings.Contains(name, "append") {
-				other := &kgo.Record{Value: []byte("other")}
-				must.Succeed(t, f.Client(kgo.DefaultProduceTopic("orders"), kgo.DisableIdempotentWrite()).
-					ProduceSync(t.Context(), other).FirstErr())
-				f.Restore(2, flags, "records of other clients")
-				flags += "--append"
-				want = slices.Insert(want, 12, other)
-				offset = 12
-			}
 			must.Succeed(t, f.broker.Restart()) // which makes it forget the producer
 			f.Restore(0, flags, "copy 18 records to topic orders, after the 12 of an earlier run")
 			f.ExpectRecords(f.Read("orders"), want)
-			f.ExpectOffsets("billing", "orders", offset)
+			f.ExpectOffsets("billing", "orders", 20)
 		})
 	}
 }
@@ -235,25 +226,22 @@ func TestOtherRecordsAreNotMistakenForProgress(t *testing.T) {
 func TestSimultaneousRuns(t *testing.T) { newFixture(t).RestoreTwiceAtOnce(4) }
 
 func TestOvertakenRunStops(t *testing.T) {
-	for _, flag := range []string{"", "--append"} {
-		t.Run(flag, func(t *testing.T) {
-			f, want := deleted(t)
-			f.during(1, func() {
-				f.Restore(0, restore+flag)
-				f.Commit("billing", "orders", 29)
-			})
-			f.Restore(2, restore+flag, "another run of this restore")
-			f.ExpectRecords(f.Read("orders"), want)
-			f.ExpectOffsets("billing", "orders", 29)
-		})
-	}
+	f, want := deleted(t)
+	f.during(1, func() {
+		f.Restore(0, restore)
+		f.Commit("billing", "orders", 29)
+	})
+	f.Restore(2, restore, "another run of this restore")
+	f.ExpectRecords(f.Read("orders"), want)
+	f.ExpectOffsets("billing", "orders", 29)
 }
 
-func TestAppendFindsARunWithOtherCheckpoints(t *testing.T) {
+func TestRunWithOtherCheckpointsIsRecognized(t *testing.T) {
 	f, want := deleted(t)
-	f.interrupt(4, restore+"--append --checkpoint-file "+filepath.Join(t.TempDir(), "progress"))
+	flags := restore + "--checkpoint-file " + filepath.Join(t.TempDir(), "progress")
+	f.interrupt(4, flags)
 	f.Restore(2, restore, "12 records from an earlier run of this restore", "the same --checkpoint-file")
-	f.Restore(0, restore+"--append", "after the 12 of an earlier run")
+	f.Restore(0, flags, "after the 12 of an earlier run")
 	f.ExpectRecords(f.Read("orders"), want)
 }
 
@@ -268,16 +256,11 @@ func TestPlanCountsWhatGroupsReadAgain(t *testing.T) {
 	f.Produce("orders", &kgo.Record{}, &kgo.Record{}, &kgo.Record{})
 	f.Commit("billing", "orders", 2)
 	f.Commit("new", "orders", 3)
-	out, status := f.TryRestore("--topic orders")
-	if status != 2 || strings.Contains(out, "--append") {
-		t.Errorf("status %d:\n%s", status, out)
-	}
-	f.Restore(1, "--topic orders --append --without-groups --json",
-		`"group":"billing","restored":false,"readAgain":20,"skipped":0}`, `"endOffsets":[30]`)
-	effects := []string{`group "billing" will read 22 records again and skip 0`, `group "new" is not restored`}
-	f.Restore(1, "--topic orders --append", effects...)
-	f.Restore(0, restore+"--append", effects...)
-	f.ExpectOffsets("billing", "orders", 0)
+	f.Restore(2, "--topic orders", "already has records of other clients")
+	f.deleteBefore(3)
+	f.Restore(1, "--topic orders --without-groups --json", `"group":"billing","restored":false`, `"endOffsets":[30]`)
+	f.Restore(0, restore, `group "billing" will read 0 records again and skip 0`, `group "new" is not restored`)
+	f.ExpectOffsets("billing", "orders", 23)
 }
 
 func TestRunningGroupThatIsNotRestoredIsReported(t *testing.T) {
@@ -299,7 +282,7 @@ func TestRunningGroupThatIsNotRestoredIsReported(t *testing.T) {
 	}
 }
 
-func TestOpenTransactionLimitsTheAdvice(t *testing.T) {
+func TestAdviceIncludesAnOpenTransaction(t *testing.T) {
 	f := newFixture(t, "transaction.state.log.num.partitions=1")
 	f.Create("orders", 2)
 	c := f.Client(kgo.TransactionalID("shop"), kgo.DefaultProduceTopic("orders"))
@@ -307,8 +290,7 @@ func TestOpenTransactionLimitsTheAdvice(t *testing.T) {
 	must.Succeed(t, c.BeginTransaction(), c.ProduceSync(t.Context(), &kgo.Record{}, &kgo.Record{Partition: 1}).FirstErr())
 	f.Produce("orders", &kgo.Record{})
 	f.BackUp()
-	f.Restore(1, "--topic orders --as old", "--as old --append --start-offsets 0=2,1=1\n",
-		"a transaction was open at the restore point in orders-0, so")
+	f.Restore(1, "--topic orders --as old", "--as old --append --start-offsets 1=1 --skip-offsets 0=1-1\n")
 }
 
 func TestRecordThatFitsOnlyCompressed(t *testing.T) {

@@ -25,7 +25,8 @@ import (
 // Options describe a restore.
 type Options struct {
 	copytopic.ImportOptions
-	From backup.Dir
+	Connection cli.Connection // for suggested commands
+	From       backup.Dir
 	// Point or TimeMs select the restore point. Time is the text from which TimeMs was parsed.
 	Point  int
 	TimeMs *int64

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"tidemark/cmd/internal/commands/copytopic"
+	"tidemark/internal/offline/targetconfig"
 	"tidemark/record"
 )
 
@@ -61,8 +62,8 @@ func (s *recordStats) addPartition(p recordStats) {
 }
 
 // recompressedIn reports whether a topic with these configs may store compressed records in more bytes.
-func (s recordStats) recompressedIn(c topicConfigs) bool {
-	compression := c["compression.type"].text
+func (s recordStats) recompressedIn(c targetconfig.Configs) bool {
+	compression := c["compression.type"]
 	for codec := record.Gzip; codec <= record.Zstd; codec++ {
 		if s.codecs&(1<<codec) != 0 && !slices.Contains([]string{"", "producer", codec.String()}, compression) {
 			return true
@@ -71,18 +72,24 @@ func (s recordStats) recompressedIn(c topicConfigs) bool {
 	return false
 }
 
-func (s recordStats) sizesIn(c topicConfigs) sizes {
+// recordsIn describes the records as a topic with these configs would store them.
+func (s recordStats) recordsIn(c targetconfig.Configs) targetconfig.Records {
+	size := s.stored
 	if s.recompressedIn(c) {
-		return s.stored.max(s.uncompressed)
+		size = size.max(s.uncompressed)
 	}
-	return s.stored
+	records := targetconfig.Records{PartitionBytes: size.partition, RecordBytes: size.record, NullKeys: s.nullKeys}
+	if s.oldestMs <= s.newestMs {
+		records.AddTimestamp(s.oldestMs)
+		records.AddTimestamp(s.newestMs)
+	}
+	return records
 }
 
 // tooVagueFor reports whether it takes exact figures to tell if a topic with these configs accepts the records.
-func (s recordStats) tooVagueFor(c topicConfigs) bool {
-	below := func(key string, n int64) bool { return 0 <= c.number(key) && c.number(key) < n }
-	return s.estimated && (c.hasPolicy("compact") || s.recompressedIn(c) ||
-		below("message.timestamp.before.max.ms", math.MaxInt64) ||
-		below("message.timestamp.difference.max.ms", math.MaxInt64) ||
-		below("max.message.bytes", s.stored.record) || below("segment.bytes", s.stored.record))
+func (s recordStats) tooVagueFor(c targetconfig.Configs) bool {
+	return s.estimated && (c.Compacts() || s.recompressedIn(c) ||
+		c.Below("message.timestamp.before.max.ms", math.MaxInt64) ||
+		c.Below("message.timestamp.difference.max.ms", math.MaxInt64) ||
+		c.Below("max.message.bytes", s.stored.record) || c.Below("segment.bytes", s.stored.record))
 }

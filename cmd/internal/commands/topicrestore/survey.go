@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"math"
 	"slices"
 
@@ -23,8 +22,12 @@ type survey struct {
 	source  scan.Source
 	exact   bool // all batches are decompressed
 	aborted scan.AbortedBatches
-	ahead   []*GroupOffset  // the offsets that the read has not reached yet
-	open    map[int64]int64 // by producer, the first offset of an aborted transaction whose marker has not followed
+	ahead   []*GroupOffset // the offsets that the read has not reached yet
+	// open has, by producer, the batches of an aborted transaction whose marker has not followed. The source may have
+	// committed it after the point.
+	open map[int64][]offsetRange
+	// late has the offsets that followed the point while a transaction was being completed. The point lacks their records.
+	late []offsetRange
 
 	stats        recordStats
 	end          int64 // after the last committed record
@@ -36,7 +39,7 @@ type survey struct {
 var errTransactions = errors.New("the partition has transactions")
 
 func newSurvey(l backup.Log, source scan.Source, groups []*group, exact bool) *survey {
-	s := &survey{log: l, source: source, exact: exact, open: map[int64]int64{}, end: l.Start, reported: l.Start}
+	s := &survey{log: l, source: source, exact: exact, open: map[int64][]offsetRange{}, end: l.Start, reported: l.Start}
 	s.stats.oldestMs = math.MaxInt64
 	for _, g := range groups {
 		s.ahead = append(s.ahead, &g.offsets[l.Name.Partition])
@@ -80,10 +83,11 @@ func (s *survey) addBatch(h *record.Header, data []byte, records *record.Iterato
 		return nil
 	}
 	if h.IsTransactional() && s.aborted.Contains(h) {
-		if _, known := s.open[h.ProducerID]; !known {
-			s.open[h.ProducerID] = h.BaseOffset
-		}
+		s.open[h.ProducerID] = append(s.open[h.ProducerID], offsetRange{max(h.BaseOffset, s.log.Start), h.NextOffset()})
 		return nil
+	}
+	if from := max(s.end, s.log.PlainEnd); from < h.BaseOffset {
+		s.late = append(s.late, offsetRange{from, h.BaseOffset})
 	}
 	s.largestBatch = max(s.largestBatch, len(data))
 	s.stats.codecs |= 1 << h.Codec()
@@ -127,11 +131,30 @@ func (s *survey) importSource() copytopic.ImportSource {
 		LargestBatch: s.largestBatch}
 }
 
-// omitsEarlierRecords reports whether the source may have committed records before s.end that the point lacks: those
-// of a transaction that was open, or those that followed the point while a transaction was being completed.
-func (s *survey) omitsEarlierRecords() bool {
-	return s.log.PlainEnd < s.end ||
-		slices.ContainsFunc(slices.Collect(maps.Values(s.open)), func(first int64) bool { return first < s.end })
+// offsetRange is the half-open range [start, end).
+type offsetRange struct{ start, end int64 }
+
+// continuation selects the original offsets whose records a restore lacks: all from start on, except the restored ones.
+type continuation struct {
+	start    int64
+	restored []offsetRange
+}
+
+func (s *survey) continuation() continuation {
+	lacking := append(slices.Clone(s.late), offsetRange{s.end, math.MaxInt64})
+	for _, batches := range s.open {
+		lacking = append(lacking, batches...)
+	}
+	slices.SortFunc(lacking, func(a, b offsetRange) int { return cmp.Compare(a.start, b.start) })
+	c := continuation{start: lacking[0].start}
+	next := c.start
+	for _, r := range lacking {
+		if next < r.start {
+			c.restored = append(c.restored, offsetRange{next, r.start})
+		}
+		next = max(next, r.end)
+	}
+	return c
 }
 
 // trimmedSource ends after the last committed record.

@@ -264,8 +264,8 @@ func (r *topicRestore) checkLeaderConfigs() error {
 		if err != nil {
 			return err
 		}
-		if missing := r.stats.configsForCopy(configs, r.now); len(missing) > 0 {
-			return cli.Temporary(fmt.Errorf("broker %d has other values for %v", id, slices.Sorted(maps.Keys(missing))))
+		if missing := r.configsForCopy(configs.values()); len(missing) > 0 {
+			return cli.Temporary(fmt.Errorf("broker %d does not have %v yet", id, missing))
 		}
 	}
 	return cmp.Or(err, topics.Error())

@@ -100,10 +100,6 @@ func (r *topicRestore) coverAllPartitions(g *group) {
 }
 
 func (r *topicRestore) restoreGroups() error {
-	if r.Append && len(r.groups) > 0 {
-		r.warn(warning("replay", "with --append, a group continues no later than at the first record of another client, so "+
-			"it reads all later records, including those that it had already processed"))
-	}
 	for _, g := range r.groups {
 		for i, o := range g.offsets {
 			g.offsets[i].Offset = r.target.OffsetAfter(o.Partition, o.consumed)

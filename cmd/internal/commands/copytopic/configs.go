@@ -1,0 +1,151 @@
+package copytopic
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/client/clusterlog"
+	"tidemark/internal/base/parallel"
+	"tidemark/internal/offline/targetconfig"
+)
+
+// describeConfigs also reports whether the broker applies the configs. One in read-only mode does not.
+func (t *topic) describeConfigs(ctx context.Context) (configs targetconfig.Configs, applied bool, err error) {
+	err = t.retry(ctx, func() error {
+		request := cli.DescribeConfigsRequests(kmsg.ConfigResourceTypeTopic, []string{t.name}, nil)[0]
+		response, err := request.RequestWith(ctx, t.admin.Client())
+		if err != nil || len(response.Resources) != 1 {
+			return cmp.Or(err, errors.New("the response lacks the topic"))
+		}
+		configs = targetconfig.Configs{}
+		for _, c := range response.Resources[0].Configs {
+			configs[c.Name] = cli.OrNull(c.Value)
+			applied = applied || c.Name == "retention.ms" && !c.ReadOnly
+		}
+		return kerr.ErrorForCode(response.Resources[0].ErrorCode)
+	})
+	return configs, applied && err == nil, err
+}
+
+// maxBatchBytes returns max.message.bytes, or Kafka's default if that is unknown. A batch that turns out to be too
+// large is split.
+func maxBatchBytes(configs targetconfig.Configs) int {
+	if n := configs.Number("max.message.bytes"); n >= 0 {
+		return int(n)
+	}
+	return 1<<20 + 12
+}
+
+// checkConfigs refuses a target that would delete, alter or reject the records. The topic is not this command's own, so
+// it changes nothing.
+func (c *copier) checkConfigs(ctx context.Context) error {
+	configs, _, err := c.target.describeConfigs(ctx)
+	c.maxBytes = maxBatchBytes(configs)
+	switch {
+	case err == nil:
+	case c.allowsDeletion && c.newTimestamps, denied(err) && c.mayHaveWritten(): // the first run has decided
+		return ctx.Err()
+	default:
+		return fmt.Errorf("cannot tell whether topic %s keeps the records and their timestamps: %w; that needs "+
+			"DescribeConfigs on the topic. To copy without the check, pass --allow-deletion and --new-timestamps", c.as, err)
+	}
+	if !slices.ContainsFunc(c.partitions, func(p *partition) bool { return p.first < p.end }) {
+		return nil
+	}
+	target := targetconfig.Topic{Configs: configs, Now: c.env.Now(), NewTimestamps: c.newTimestamps}
+	source, applied, err := c.source.describeConfigs(ctx)
+	switch {
+	case c.allowsDeletion:
+		target.Source.Configs = configs // as if the source deleted the same records
+	case applied:
+		target.Source.Configs = source
+	case err != nil && !denied(err):
+		return fmt.Errorf("describe the configs of topic %s at %s: %w", c.topic, c.from, err)
+	}
+	records, err := c.surveySource(ctx, target.Needs())
+	if err != nil {
+		return fmt.Errorf("read topic %s at %s: %w", c.topic, c.from, err)
+	}
+	return c.refusal(target.ToKeep(records), target.ToAccept(records))
+}
+
+// refusal returns nil if the target needs no change.
+func (c *copier) refusal(toKeep, toAccept targetconfig.Changes) error {
+	changes := slices.Concat(toKeep, toAccept)
+	if len(changes) == 0 {
+		return nil
+	}
+	tool := c.configsCommand
+	text := fmt.Sprintf("in topic %s, %s\nto fix that, run: %s\nto undo the fix once the consumers have read the "+
+		"records, run: %s", c.as, changes.Harms(), changes.Command(tool, c.as), changes.Undo().Command(tool, c.as))
+	if len(toKeep) > 0 {
+		text += "\nif the topic is meant to delete those records, pass --allow-deletion instead"
+	}
+	if slices.ContainsFunc(toAccept, func(c targetconfig.Change) bool { return c.Old == "LogAppendTime" }) {
+		text += "\nif the records are meant to get the time of the copy, pass --new-timestamps instead"
+	}
+	return errors.New(text)
+}
+
+// maxParallelSurveys limits the memory for fetches and keys.
+const maxParallelSurveys = 8
+
+// surveySource includes the records that an earlier run has copied, because the target must keep them too.
+func (c *copier) surveySource(ctx context.Context, needs targetconfig.Needs) (all targetconfig.Records, err error) {
+	tooNew, err := c.source.partitionsAfter(ctx, needs.AfterMs)
+	if err != nil {
+		return all, err
+	}
+	reader := c.source.newReader(ctx)
+	defer reader.close()
+	var mu sync.Mutex
+	err = parallel.For(maxParallelSurveys, len(c.partitions), func(i int) error {
+		p := c.partitions[i]
+		s, offsets := &survey{needs: needs, keys: map[uint64]bool{}}, offsetRange{p.first, p.end}
+		s.needs.Timestamps = needs.Timestamps || tooNew[p.id]
+		if s.done() || offsets.empty() {
+			return nil
+		}
+		log, err := reader.open(p.id, offsets)
+		if err != nil {
+			return err
+		}
+		q := queryFor(offsets)
+		q.Committed = !p.Uncommitted
+		err = s.read(log, q, &batcher{offsets: offsets, omitted: p.omitted, maxBytes: c.maxBytes, sizes: pipelinedSizes})
+		// The copy ends at the same offset, and says how to go on.
+		if err != nil && !errors.Is(err, kerr.CorruptMessage) && !errors.Is(err, clusterlog.ErrNoRecords) &&
+			!errors.Is(err, clusterlog.ErrPossibleGap) {
+			return fmt.Errorf("partition %d: %w", p.id, err)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		all.Merge(s.records)
+		return nil
+	})
+	return all, err
+}
+
+// partitionsAfter finds the partitions that have a timestamp after ms.
+func (t *topic) partitionsAfter(ctx context.Context, ms int64) (map[int32]bool, error) {
+	found := map[int32]bool{}
+	if ms == math.MaxInt64 {
+		return found, nil
+	}
+	return found, t.retry(ctx, func() error {
+		listed, err := t.calls().ListOffsetsAfterMilli(ctx, ms+1, t.name)
+		for id, o := range listed[t.name] {
+			found[id] = o.Timestamp > ms
+		}
+		return cmp.Or(err, listed.Error())
+	})
+}

@@ -1,0 +1,136 @@
+package copytopic
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tidemark/internal/broker"
+	"tidemark/test/harness/must"
+	"tidemark/tidemarktest"
+)
+
+const month = 30 * 24 * time.Hour
+
+func parseConfigs(text string) map[string]string {
+	configs := map[string]string{}
+	for pair := range strings.FieldsSeq(text) {
+		key, value, _ := strings.Cut(pair, "=")
+		configs[key] = value
+	}
+	return configs
+}
+
+// fillAged creates a topic whose partition 0 has a batch of each age. The keys are a, b, a and so on.
+func (f *fixture) fillAged(topic, configs string, ages ...time.Duration) {
+	must.Succeed(f.t, f.CreateTopic(f.t.Context(), topic, 2, parseConfigs(configs)))
+	c := f.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
+	for i, age := range ages {
+		f.produce(c, &kgo.Record{Topic: topic, Key: []byte{"ab"[i%2]}, Value: make([]byte, 400),
+			Timestamp: time.Now().Add(-age)})
+	}
+}
+
+func TestTargetConfigsAreChecked(t *testing.T) {
+	const archive, compact = "retention.ms=-1", "cleanup.policy=compact"
+	const appendTime, createTime = "message.timestamp.type=LogAppendTime", "message.timestamp.type=CreateTime"
+	const anyTime = "message.timestamp.after.max.ms=9223372036854775807"
+	type ages = []time.Duration
+	for name, c := range map[string]struct {
+		source, target, flags string
+		ages                  ages
+		fix                   string // empty if the copy succeeds
+	}{
+		"archive":                  {source: archive, ages: ages{month, 0}, fix: archive},
+		"deletion is allowed":      {source: archive, ages: ages{month}, flags: "--allow-deletion"},
+		"old records are skipped":  {source: archive, ages: ages{month, 0}, flags: "--start-offsets 0=1"},
+		"old records are omitted":  {source: archive, ages: ages{month, 0}, flags: "--skip-offsets 0=0"},
+		"new records are skipped":  {source: archive, ages: ages{0, month}, flags: "--start-offsets 0=1", fix: archive},
+		"a new record comes first": {source: archive, ages: ages{0, month}},
+		"equal retention":          {ages: ages{7*24*time.Hour - 30*time.Minute}},
+		"compacted source":         {source: compact, ages: ages{month}, fix: archive},
+		"compaction uncovers":      {source: compact, target: compact + ",delete", ages: ages{0, month, 0}, fix: archive},
+		"repeated keys":            {target: compact, ages: ages{0, 0, 0}, fix: "cleanup.policy=delete"},
+		"distinct keys":            {target: compact, ages: ages{0, 0}},
+		"compaction is allowed":    {target: compact, ages: ages{0, 0, 0}, flags: "--allow-deletion"},
+		"too large":                {target: "retention.bytes=1000", ages: ages{0, 0, 0}, fix: "retention.bytes=-1"},
+		"small enough":             {target: "retention.bytes=1000", ages: ages{0, 0}},
+		"append time":              {source: appendTime, target: appendTime, ages: ages{0}, fix: createTime},
+		"new timestamps":           {source: archive, target: appendTime, ages: ages{month}, flags: "--new-timestamps"},
+		"timestamps stay old":      {source: archive, ages: ages{month}, flags: "--new-timestamps", fix: archive},
+		"nothing to copy":          {target: appendTime},
+		"too new":                  {source: anyTime, ages: ages{0, -month}, fix: anyTime},
+		"too old": {target: "message.timestamp.before.max.ms=3600000", ages: ages{0, 2 * time.Hour},
+			fix: "message.timestamp.before.max.ms=9223372036854775807"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, parseConfigs(c.target))
+			f.fillAged("aged", c.source, c.ages...)
+			if c.fix == "" {
+				f.succeeds("--topic aged " + c.flags)
+				return
+			}
+			f.fails("--topic aged "+c.flags, "nothing was copied", " --alter --topic out --add-config "+c.fix+"\n")
+			f.expectTarget()
+		})
+	}
+}
+
+func TestFixHasTheConnectionFlags(t *testing.T) {
+	f := newFixture(t, nil)
+	f.fillAged("aged", "retention.ms=-1", month)
+	file := filepath.Join(t.TempDir(), "a$b.properties")
+	must.Succeed(t, os.WriteFile(file, nil, 0o600))
+	f.fails("--topic aged --command-config "+file,
+		fmt.Sprintf("run: tidemark kafka-configs --bootstrap-server %s --command-config '%s' --alter", f.Addr(), file))
+}
+
+func TestConfigsThatMayNotBeDescribed(t *testing.T) {
+	f := newFixture(t, nil)
+	f.fillAged("aged", "retention.ms=-1", month)
+	f.Inject(kmsg.DescribeConfigs, tidemarktest.Fault{Topic: "aged", Err: kerr.TopicAuthorizationFailed})
+	f.fails("--topic aged", "retention.ms=604800000 would delete records")
+	f.Inject(kmsg.DescribeConfigs, tidemarktest.Fault{Err: kerr.TopicAuthorizationFailed})
+	f.fails("--topic aged --allow-deletion", "needs DescribeConfigs")
+	f.succeeds("--topic aged --allow-deletion --new-timestamps")
+}
+
+func TestResumedCopyChecksTheCopiedRecords(t *testing.T) {
+	f := newFixture(t, parseConfigs("retention.ms=-1 max.message.bytes=500"))
+	f.fillAged("aged", "retention.ms=-1", month, 0, 0)
+	f.interrupt(kmsg.Produce, request(2), false, "--topic aged")
+	must.Value(f.admin.AlterTopicConfigsState(t.Context(), nil, "out"))
+	f.fails("--topic aged", "--add-config retention.ms=-1")
+}
+
+// Without a metadata log, the broker reports the default retention, which is the same as the target's.
+func TestReadOnlySourceHasNoRetention(t *testing.T) {
+	f := newFixture(t, nil)
+	dir := t.TempDir()
+	source := &fixture{t: t, Broker: tidemarktest.Start(t, tidemarktest.Options{Dir: dir})}
+	source.fillAged("in", "retention.ms=-1", month)
+	must.Succeed(t, source.Close())
+	saved := t.TempDir()
+	must.Succeed(t, os.Rename(filepath.Join(dir, "in-0"), filepath.Join(saved, "in-0")))
+	b := must.Value(broker.Start(t.Context(), broker.Options{ReadOnly: []string{saved},
+		Properties: map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", "tidemark.admin.listener": ""}}))
+	defer func() { must.Succeed(t, b.Stop(context.Background())) }()
+	f.fails("--from "+b.Addresses()[0], "--add-config retention.ms=-1")
+}
+
+func TestSkipOffsets(t *testing.T) {
+	f := newFixture(t, nil)
+	want := f.fill()
+	f.fails("--skip-offsets 0=3-1", "is not valid")
+	f.fails("--skip-offsets 2=1", "no partition 2")
+	f.succeeds("--start-offsets 0=1 --skip-offsets 0=4,0=2-3,1=0-9", "offsets 2 to 4 are skipped")
+	f.expectTarget(want[1], want[5])
+}
