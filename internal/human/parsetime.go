@@ -32,6 +32,17 @@ func ParseTime(text string, zone *time.Location, now time.Time, warn func(string
 	return ms, nil
 }
 
+// TimeArgument returns a text that [ParseTime] reads as exactly these milliseconds, in any zone.
+func TimeArgument(ms int64) string {
+	text := strconv.FormatInt(ms, 10)
+	if _, spelled := digitDate(ms, time.UTC); spelled == "" {
+		if parsed, err := inferUnit(ms, time.UTC); err == nil && parsed == ms {
+			return text
+		}
+	}
+	return "ms:" + text
+}
+
 type timeParser struct {
 	now      time.Time // in the default zone
 	warnings []string
@@ -44,16 +55,24 @@ func (p *timeParser) warnf(format string, args ...any) {
 var (
 	// timeLabel matches the name of a field that was copied with its value, such as "CreateTime:".
 	timeLabel = pattern(`^(?:[a-z_@]*time(?:stamp)?(?:_?ms)?|ts|date)"? ?[:=] ?"?`)
+	// exactMs matches milliseconds whose unit is not inferred, as in the output of Kafka's tools.
+	exactMs = pattern(`^(?:ms|createtime|logappendtime) ?: ?(-?\d+)$`)
 	// timeWithMs matches a time as "log find" prints it.
 	timeWithMs = pattern(`^(\S+) \((\d+)(?: ms)?\)$`)
-	// The next two patterns require enough digits that they cannot match a time of day or a date.
-	decimalNumber = pattern(`^(?:\d{9,}[.,]\d+|\d\.\d+e\+?(?:0?9|1[0-8]))$`)
+	// The next two patterns require enough digits that they cannot match a time of day or a date. A spreadsheet rounds
+	// a timestamp to 1.79639E+12, which has too few.
+	decimalNumber = pattern(`^(?:\d{9,}[.,]\d+|\d\.\d{6,}e\+?(?:0?9|1[0-8]))$`)
 	groupedMs     = pattern(`^\d(?:[,._' ]\d{3}){4}$`)
 )
 
 // parse returns the Unix milliseconds of a normalized text. It tries these forms in order: a time followed by its
 // milliseconds in parentheses, a number, @SECONDS, a relative time, and a calendar time.
 func (p *timeParser) parse(text string) (int64, error) {
+	if m := exactMs().FindStringSubmatch(text); m != nil {
+		if ms, err := strconv.ParseInt(m[1], 10, 64); err == nil {
+			return ms, nil
+		}
+	}
 	text = timeLabel().ReplaceAllString(text, "")
 	if m := timeWithMs().FindStringSubmatch(text); m != nil {
 		ms, err := p.parse(m[1])
@@ -62,9 +81,8 @@ func (p *timeParser) parse(text string) (int64, error) {
 		}
 		return ms, err
 	}
-	if ms, ok := parseNumber(text); ok {
-		CheckTimestamp(ms, p.now.Location(), func(warning string) { p.warnf("%s", warning) })
-		return ms, nil
+	if n, ok := parseNumber(text); ok {
+		return inferUnit(n, p.now.Location())
 	}
 	if seconds, ok := strings.CutPrefix(text, "@"); ok && strings.Trim(seconds, "0123456789.") == "" {
 		d, err := time.ParseDuration(seconds + "s")
@@ -80,7 +98,7 @@ func (p *timeParser) parse(text string) (int64, error) {
 	return t.UnixMilli(), err
 }
 
-// parseNumber parses an integer as milliseconds. For a fractional number, it infers the unit from the magnitude.
+// parseNumber returns an integer as it is. It converts a fractional number to milliseconds, by its magnitude.
 func parseNumber(text string) (ms int64, ok bool) {
 	if decimalNumber().MatchString(text) {
 		n, err := strconv.ParseFloat(strings.Replace(text, ",", ".", 1), 64)

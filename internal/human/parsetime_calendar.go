@@ -34,8 +34,8 @@ func (p *timeParser) parseCalendar(text string) (time.Time, error) {
 	}
 	t := f.inZone(day.Add(sinceMidnight), z.zone)
 	f.checkZones(t, z)
-	if day.Year() < 1970 {
-		f.warnf("the year is read as %d, which is before 1970", day.Year())
+	if day.Year() < 1969 || 2500 <= day.Year() && day.Year() < 2700 { // as in the Persian and Thai calendars
+		return day, fmt.Errorf("is not a time: the year %d must be one of the Gregorian calendar, from 1969 on", day.Year())
 	}
 	onlyTimeOfDay := len(f.numbers) == 0 && len(f.relativeDays) == 0 && len(f.names) == 0
 	if onlyTimeOfDay && InFuture(t.UnixMilli(), f.now.UnixMilli()) {

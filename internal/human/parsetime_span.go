@@ -46,9 +46,9 @@ func (p *timeParser) parseAgo(text string) (time.Time, bool) {
 		p.warnf(`M in %q is read as minutes; if months are meant, write "mo"`, text)
 	}
 	n, _ := strconv.ParseInt(first[1], 10, 64)
-	if ms, ok := ResemblesTime(n, p.now.Location()); ok {
-		p.warnf("%q is read as that long ago; if a time since 1970 is meant, give %s", text,
-			FormatTime(ms, p.now.Location()))
+	// 1790214600s is a time, because nobody means 56 years ago. 1790214600ms, or 20 days, remains a duration.
+	if ms, ok := ResemblesTime(n, p.now.Location()); ok && first[0] == text && rest > 40*365*24*time.Hour {
+		return time.UnixMilli(ms), true
 	}
 	return t.Add(-rest), true
 }

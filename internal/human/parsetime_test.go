@@ -22,14 +22,17 @@ func TestParseTime(t *testing.T) {
 		warn bool
 	}{
 		{"1700000000000", "2023-11-14T22:13:20.000Z", false},
-		{"1700000000", "1970-01-20T16:13:20.000Z", true},
-		{"1700000000000000", "", true},
-		{"1700000000000000000", "", true},
+		{"1700000000", "2023-11-14T22:13:20.000Z", false},
+		{"1700000000s", "2023-11-14T22:13:20.000Z", false},
+		{"ms:1700000000", "1970-01-20T16:13:20.000Z", false},
+		{"CreateTime:1700000000", "1970-01-20T16:13:20.000Z", false},
+		{"5000", "1970-01-01T00:00:05.000Z", false},
+		{"1700000000000000", "2023-11-14T22:13:20.000Z", false},
+		{"1700000000000000000", "2023-11-14T22:13:20.000Z", false},
 		{"0", "1970-01-01T00:00:00.000Z", false},
-		{"-1", "none", true},
-		{"20261224", "1970-01-01T05:37:41.224Z", true},
-		{"202612241613", "", true},
-		{"20261224161350", "", true},
+		{"20261224", "2026-12-23T23:00:00.000Z", false},
+		{"202612241613", "2026-12-24T15:13:00.000Z", false},
+		{"20261224161350", "2026-12-24T15:13:50.000Z", false},
 		{"2026-10-25 02:30", "", true},
 		{"2026-10-25T02:30:00+02:00", "2026-10-25T00:30:00.000Z", false},
 		{"yesterday noon", "2026-11-29T11:00:00.000Z", false},
@@ -136,10 +139,7 @@ func TestWarningsOfTimes(t *testing.T) {
 		{"UTC", "now-1M", "2026-12-24T14:59", "minutes"},
 		{"UTC", "now-1mo", "2026-11-24T15:00", ""},
 		{"UTC", "P1Y1MT1M", "2025-11-24T14:59", ""},
-		{"UTC", "1798117200000 ms", "1970-01-01T02:00", "2026-12-24T13:00"},
 		{"UTC", "1798117200.123", "2026-12-24T13:00:00.123", ""},
-		{"UTC", "-5", "1969-12-31", "before 1970"},
-		{"UTC", "24 Dec 1400", "1400-12-24", "before 1970"},
 		{"UTC", "01.02.2026", "2026-02-01", "2026-01-02"},
 		{"UTC", "02/02/2026", "2026-02-02", ""},
 		{"UTC", "Dec 31 23:00", "2025-12-31T23:00", "no year"},
@@ -192,6 +192,30 @@ func TestParseZone(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestNumbersThatCouldMeanAnotherTimeAreRejected(t *testing.T) {
+	for text, want := range map[string]string{
+		"-1":                  "earliest or latest",
+		"1000000000":          "as milliseconds it is 1970-01-12T13:46:40.000Z, and as seconds it is 2001-09-09T01:46:40.000Z",
+		"9223372036854775807": "as nanoseconds it is 2262-",
+		"1.79639E+12":         "is not a time",
+		"24/11/2569":          "Gregorian",
+		"24 Dec 1400":         "Gregorian",
+	} {
+		if _, _, err := parse(text, time.UTC, time.Now()); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v", text, err)
+		}
+	}
+}
+
+func TestTimeArgumentIsReadExactly(t *testing.T) {
+	for _, ms := range []int64{0, 5000, 20261224, 1_000_000_000, 1_700_000_000, 202612241613, 1_700_000_000_000,
+		1_700_000_000_000_000, 1<<63 - 1} {
+		if got, _, err := parse(human.TimeArgument(ms), time.UTC, time.Now()); err != nil || got != ms {
+			t.Errorf("%d: got %d and %v", ms, got, err)
 		}
 	}
 }

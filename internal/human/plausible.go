@@ -61,17 +61,34 @@ func guessMs(n int64) int64 {
 	return n / int64(time.Millisecond/unit)
 }
 
-// CheckTimestamp calls warn with what the user may have meant if n is implausible as milliseconds since 1970.
+// inferUnit returns the milliseconds of a number that is given as a time. A number that is a recent time in one unit
+// has that unit. One that is a time in 1970 both as seconds and as milliseconds comes from test data, and stays as it
+// is.
+func inferUnit(n int64, zone *time.Location) (int64, error) {
+	if ms, ok := ResemblesTime(n, zone); ok {
+		return ms, nil
+	}
+	const secondsIn1970 = 365 * 24 * 60 * 60
+	switch unit, name := GuessUnit(n); {
+	case n < 0:
+		return 0, fmt.Errorf("is negative: for the ends of a log, give earliest or latest; a relative time needs a unit, "+
+			"as in -2h; for milliseconds, give ms:%d", n)
+	case n < secondsIn1970 || unit == time.Millisecond:
+		return n, nil
+	default:
+		return 0, fmt.Errorf("is ambiguous: as milliseconds it is %s, and as %s it is %s; give ms:%d or ms:%d",
+			FormatTime(n, zone), name, FormatTime(guessMs(n), zone), n, guessMs(n))
+	}
+}
+
+// CheckTimestamp calls warn with what the user may have meant if n is implausible as milliseconds since 1970. It serves
+// Kafka's tools, whose options take only milliseconds.
 func CheckTimestamp(n int64, zone *time.Location, warn func(string)) {
 	day, spelled := digitDate(n, zone)
 	switch guess, unit := GuessUnit(n); {
 	case spelled != "":
 		warn(fmt.Sprintf("%d ms is %s; if a date is meant (%s), give %d", n, FormatTime(n, zone), spelled, day.UnixMilli()))
-	case n == -1:
-		warn(`-1 is read as a timestamp, not as Kafka's "latest": for the end of the log, give latest`)
-	case n == 0 || n == -2 || n > 0 && guess == time.Millisecond: // -2 has the effect of Kafka's "earliest"
-	case n < 0:
-		warn(fmt.Sprintf("%d is read as milliseconds before 1970; a relative time needs a unit, as in -2h", n))
+	case n <= 0 || guess == time.Millisecond:
 	case guess == time.Second:
 		warn(fmt.Sprintf("%d ms is %s; if seconds are meant (%s), give %d", n, FormatTime(n, zone),
 			FormatTime(guessMs(n), zone), guessMs(n)))

@@ -41,7 +41,7 @@ func (c *Console) ParseTime(text string, zone *time.Location) (int64, error) {
 	ms, err := human.ParseTime(text, zone, c.Env.Now(), func(warning string) { warnings = append(warnings, warning) })
 	if errors.Is(err, human.ErrTimeSyntax) {
 		err = fmt.Errorf(`%w: specify a date with the year first ("2026-11-30 12:00", in --zone or followed by UTC, +01:00 `+
-			`or Europe/Berlin), "yesterday 14:00", "2h ago", now, or milliseconds since 1970`, err)
+			`or Europe/Berlin), "yesterday 14:00", "2h ago", now, or a Unix timestamp`, err)
 	}
 	if err != nil {
 		return 0, err
