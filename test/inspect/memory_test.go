@@ -129,7 +129,7 @@ func TestMemoryOfRebuiltIndexes(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			return inspect.Cat(fsys, at, cfg, inspect.CatOptions{Keys: keys}, nil)
+			return inspect.Cat(fsys, at, cfg, inspect.CatOptions{Conditions: inspect.Conditions{Keys: []*inspect.Term{keys}}}, nil)
 		},
 		"cat of a span": func() error {
 			return inspect.Cat(fsys, at, cfg, inspect.CatOptions{Range: inspect.Range{FromTime: &late}}, nil)

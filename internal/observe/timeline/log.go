@@ -10,7 +10,6 @@ import (
 	"tidemark/internal/base/locks"
 	"tidemark/internal/human"
 	"tidemark/internal/offline/indexstats"
-	"tidemark/internal/offline/scan"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/format/layout"
 )
@@ -29,7 +28,6 @@ type Log struct {
 
 	cached indexstats.KindResidency // of a sample of the indexes
 
-	source scan.Source // see FromSource
 }
 
 // Segment is a segment with its time range.

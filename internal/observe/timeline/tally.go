@@ -1,24 +1,20 @@
 package timeline
 
-import (
-	"math"
+import "tidemark/internal/human"
 
-	"tidemark/internal/human"
-)
-
-// A sample is what the records and batches with one timestamp add to a bar.
-type sample struct {
-	ms             int64
-	records, bytes int64
+// A Sample is what the records and batches with one timestamp add to a bar.
+type Sample struct {
+	Ms             int64
+	Records, Bytes int64
 }
 
 // Tally counts records by time before the bars are known, so that one pass over a log can both find its time range and
 // fill the bars. It counts in fixed time intervals (cells), and widens them when there are too many. Create one with
 // [NewTally].
 type Tally struct {
-	from, to int64 // only samples in [from, to) are complete
-	width    int64 // cell width in ms; 0 once even the widest cells are too many
-	cells    map[int64]sample
+	width   int64 // cell width in ms; 0 once even the widest cells are too many
+	cells   map[int64]*Sample
+	current *Sample // the cell of the last sample, which usually takes the next one too
 
 	first, last, largest int64 // the timestamps seen; last omits those in the future
 	nowMs                int64
@@ -30,10 +26,9 @@ const maxCells = 1 << 17
 // quarterHour is a divisor of every longer step, and of the UTC offset of every time zone since 1979.
 const quarterHour = 15 * Minute
 
-// NewTally returns a tally for bars within [from, to). step is their length, or -1 if [Step] will choose it.
-func NewTally(from, to, step, nowMs int64) *Tally {
-	t := &Tally{from: from, to: to, width: 1, cells: map[int64]sample{}, first: lastMs, last: -1, largest: -1,
-		nowMs: nowMs}
+// NewTally returns a tally for bars of the length step, which is -1 if [Step] will choose it.
+func NewTally(step, nowMs int64) *Tally {
+	t := &Tally{width: 1, cells: map[int64]*Sample{}, first: lastMs, last: -1, largest: -1, nowMs: nowMs}
 	if step > 0 {
 		t.width = gcd(step, quarterHour)
 	}
@@ -49,26 +44,17 @@ func gcd(a, b int64) int64 {
 
 // EmptyCopy returns a tally for the same bars, without records.
 func (t *Tally) EmptyCopy() *Tally {
-	other := NewTally(t.from, t.to, -1, t.nowMs)
+	other := NewTally(-1, t.nowMs)
 	other.width = t.width
 	return other
 }
 
-// add counts samples. It sums consecutive samples in the same cell first, to save map updates.
-func (t *Tally) add(samples []sample) {
-	run, width := sample{}, max(t.width, 1)
-	for _, s := range samples {
-		if s.ms < 0 {
-			continue
-		}
-		t.see(min(s.ms, lastMs))
-		if s.ms < run.ms || s.ms-run.ms >= width {
-			t.count(run)
-			run = sample{ms: s.ms - s.ms%width}
-		}
-		run.records, run.bytes = run.records+s.records, run.bytes+s.bytes
+// Add counts a sample.
+func (t *Tally) Add(s Sample) {
+	if s.Ms >= 0 {
+		t.see(min(s.Ms, lastMs))
+		t.count(s)
 	}
-	t.count(run)
 }
 
 func (t *Tally) see(ms int64) {
@@ -78,13 +64,19 @@ func (t *Tally) see(ms int64) {
 	}
 }
 
-func (t *Tally) count(s sample) {
-	if t.width == 0 || s.records == 0 && s.bytes == 0 {
+func (t *Tally) count(s Sample) {
+	if t.width == 0 {
 		return
 	}
-	start := s.ms - s.ms%t.width
-	old := t.cells[start]
-	t.cells[start] = sample{start, old.records + s.records, old.bytes + s.bytes}
+	if c := t.current; c == nil || s.Ms < c.Ms || s.Ms-c.Ms >= t.width {
+		start := s.Ms - s.Ms%t.width
+		if t.cells[start] == nil {
+			t.cells[start] = &Sample{Ms: start}
+		}
+		t.current = t.cells[start]
+	}
+	t.current.Records += s.Records
+	t.current.Bytes += s.Bytes
 	if len(t.cells) > maxCells {
 		t.widen()
 	}
@@ -94,7 +86,8 @@ func (t *Tally) count(s sample) {
 // the new width.
 func (t *Tally) widen() {
 	narrow := t.cells
-	t.cells = map[int64]sample{}
+	t.cells = map[int64]*Sample{}
+	t.current = nil
 	switch {
 	case t.width < Second && Second%t.width == 0:
 		t.width = Second
@@ -104,7 +97,7 @@ func (t *Tally) widen() {
 		t.width = 0
 	}
 	for _, s := range narrow {
-		t.count(s)
+		t.count(*s)
 	}
 }
 
@@ -115,7 +108,7 @@ func (t *Tally) Merge(other *Tally) {
 		t.widen()
 	}
 	for _, s := range other.cells {
-		t.count(s)
+		t.count(*s)
 	}
 }
 
@@ -127,19 +120,16 @@ func (t *Tally) TimeRange() (from, to int64) {
 	return t.first, t.last
 }
 
-// AddTo adds the records to bars. It returns false and adds nothing if the bars reach beyond the tally, or if a bar
-// boundary falls inside a cell. [Log.CountInto] must then read the records again.
+// AddTo adds the records to bars. It returns false and adds nothing if a bar boundary falls inside a cell. The
+// caller must then read the records again.
 func (t *Tally) AddTo(bars []Bar) bool {
 	for _, b := range bars {
-		if t.width == 0 || b.From%t.width != 0 || b.To%t.width != 0 || max(b.From, 0) < t.from || b.To > t.to {
+		if t.width == 0 || b.From%t.width != 0 || b.To%t.width != 0 {
 			return false
 		}
 	}
 	for _, s := range t.cells {
-		addSample(bars, s)
+		AddSample(bars, *s)
 	}
 	return true
 }
-
-// NoEnd is the end of a [Tally] that counts all later records.
-const NoEnd = math.MaxInt64

@@ -24,14 +24,16 @@ func TestTallyFillsBars(t *testing.T) {
 		{400 * Day, -1, odd, false},
 		{9000 * Day, -1, time.UTC, false},
 	} {
-		tally := NewTally(0, NoEnd, c.step, start+c.span)
-		samples := make([]sample, 2*maxCells)
+		tally := NewTally(c.step, start+c.span)
+		samples := make([]Sample, 2*maxCells)
 		for i := range samples {
-			samples[i] = sample{start + rng.Int64N(c.span), 1, rng.Int64N(100)}
+			samples[i] = Sample{start + rng.Int64N(c.span), 1, rng.Int64N(100)}
 		}
 		for log := range slices.Chunk(samples, 3*maxCells/2) {
 			own := tally.EmptyCopy()
-			own.add(log)
+			for _, s := range log {
+				own.Add(s)
+			}
 			tally.Merge(own)
 		}
 		first, last := tally.TimeRange()
@@ -42,7 +44,7 @@ func TestTallyFillsBars(t *testing.T) {
 		want := slices.Clone(got)
 		for _, s := range samples {
 			if c.fits {
-				addSample(want, s)
+				AddSample(want, s)
 			}
 		}
 		if fits := tally.AddTo(got); fits != c.fits || !slices.Equal(got, want) || len(tally.cells) > maxCells {

@@ -55,7 +55,7 @@ func (t terms) matcher(topic string, registry *schemas.Registry, warn func(strin
 		if t.KeyFormat == keyDecoded {
 			keySchemas = registry
 		}
-		m.exact = new(inspect.NewSelector(topic, term, nil, keySchemas))
+		m.exact = new(inspect.NewSelector(topic, inspect.Conditions{WholeKey: term}, keySchemas))
 		m.storedKeys = term.IndexKeys(t.KeyFormat == keyDecoded)
 	}
 	if t.Key != "" {
@@ -63,7 +63,7 @@ func (t terms) matcher(topic string, registry *schemas.Registry, warn func(strin
 		if err != nil {
 			return nil, fmt.Errorf(`the key is not a usable regular expression (%w); \Q…\E quotes any text`, err)
 		}
-		m.key = new(inspect.NewSelector(topic, pattern, nil, registry))
+		m.key = new(inspect.NewSelector(topic, inspect.Conditions{Keys: []*inspect.Term{pattern}}, registry))
 	}
 	if t.Text != "" {
 		expression := t.Text
@@ -74,7 +74,7 @@ func (t terms) matcher(topic string, registry *schemas.Registry, warn func(strin
 		if err != nil {
 			return nil, fmt.Errorf("the text cannot be searched for: %w", err)
 		}
-		m.text = new(inspect.NewSelector(topic, nil, term, registry))
+		m.text = new(inspect.NewSelector(topic, inspect.Conditions{Greps: []*inspect.Term{term}}, registry))
 	}
 	return m, nil
 }
@@ -145,19 +145,19 @@ func showsInHex(data, part []byte) bool {
 func (m *matcher) matches(r *record.Record) (matches, undecoded bool, instead inspect.Suggestion) {
 	var byKey, byText inspect.Suggestion
 	if m.exact != nil { // a suggestion takes the place of the key's regular expression, so that must be unused
-		if matches, undecoded, byKey = m.exact.Selects(r); !matches && (byKey.Key == "" || m.key != nil) {
+		if matches, undecoded, byKey = m.exact.Selects(nil, r); !matches && (byKey.Key == "" || m.key != nil) {
 			return false, undecoded, instead
 		}
 	}
 	if m.key != nil && !showsInHex(r.Key, m.keyBytes) {
-		if matches, undecoded, byKey = m.key.Selects(r); !matches && byKey.Key == "" {
+		if matches, undecoded, byKey = m.key.Selects(nil, r); !matches && byKey.Key == "" {
 			return false, undecoded, instead
 		}
 	}
 	inHeader := func(h record.RecordHeader) bool { return showsInHex(h.Value, m.textBytes) }
 	if m.text != nil && !showsInHex(r.Key, m.textBytes) && !showsInHex(r.Value, m.textBytes) &&
 		!slices.ContainsFunc(r.Headers, inHeader) {
-		if matches, undecoded, byText = m.text.Selects(r); !matches && byText.Grep == "" {
+		if matches, undecoded, byText = m.text.Selects(nil, r); !matches && byText.Grep == "" {
 			return false, undecoded, instead
 		}
 	}

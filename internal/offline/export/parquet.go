@@ -42,7 +42,7 @@ func Parquet(fsys vfs.FS, t target.Target, cfg commitlog.Config, o inspect.CatOp
 		}
 	}
 	return s, exportFile(fsys, s.File, func(file io.Writer) error {
-		w := parquet.NewWriter(file, t.Topic, t.Partition, registry != nil)
+		w := parquet.NewWriter(file, t.Topic, t.Partition, parquet.Columns{JSON: registry != nil, Aborted: o.MarkAborted})
 		err := inspect.CatDecoded(fsys, t, cfg, o, registry, func(r inspect.DecodedRecord) error {
 			s.Records++
 			if !warnedOfTime && !parquet.IsDate(r.Timestamp) {
@@ -51,7 +51,8 @@ func Parquet(fsys vfs.FS, t target.Target, cfg commitlog.Config, o inspect.CatOp
 					"they are null in the column timestamp, so read them from timestamp_ms", t.Name(), r.Timestamp, r.Offset))
 			}
 			return w.Write(parquet.Row{Offset: r.Offset, Timestamp: r.Timestamp, Key: r.Key, Value: r.Value,
-				Headers: storedHeaders(r.Record), KeyJSON: s.jsonOf(r.DecodedKey), ValueJSON: s.jsonOf(r.DecodedValue)})
+				Headers: storedHeaders(r.Record), KeyJSON: s.jsonOf(r.DecodedKey), ValueJSON: s.jsonOf(r.DecodedValue),
+				Aborted: r.Aborted})
 		})
 		if err == nil {
 			s.Bytes, err = w.Close()

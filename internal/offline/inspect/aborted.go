@@ -40,7 +40,7 @@ func (f *abortFinder) isAborted(h *record.Header) bool {
 		outcome, err = reader.outcome(*h)
 	}
 	f.err = cmp.Or(f.err, err)
-	return outcome == batchHidden
+	return err == nil && outcome == batchHidden
 }
 
 func (f *abortFinder) readerFor(offset int64) (_ *outcomeReader, err error) {

@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 
 	"tidemark/internal/human/shell"
@@ -20,13 +21,13 @@ type Range = scan.Range
 // CatOptions selects the records for [Cat].
 type CatOptions struct {
 	Range
-	Keys      *Term // must match the key; may be nil
-	Grep      *Term // must match the key, the value or a header; may be nil
-	Committed bool  // return only the records that a read_committed consumer sees
-	Control   bool  // include control records
-	Limit     int64 // 0 means no limit
-	// MarkAborted sets [DecodedRecord.Aborted].
-	MarkAborted bool
+	Conditions
+	// Committed selects only the records that a read_committed consumer sees.
+	Committed   bool
+	Wait        *TransactionWait // may be nil
+	MarkAborted bool             // set [DecodedRecord.Aborted] and [LineInfo.Aborted]
+	Control     bool             // include control records
+	Limit       int64            // 0 means no limit
 	// Warn receives a message for each part that cannot be read, and for the first record that would match a [Term] only
 	// in another notation (a near miss). It may be nil.
 	Warn     func(text string)
@@ -65,23 +66,16 @@ func (o *CatOptions) warn(text string) {
 }
 
 // scanOptions returns the options for a scan that warns about corruption and skips it.
-func (o *CatOptions) scanOptions(t target.Target) scan.Options {
+func (o *CatOptions) scanOptions(t target.Target, registry *schemas.Registry) scan.Options {
 	skip := func(err error) error {
 		o.warn(err.Error())
 		o.omit(t.OmitCorrupt())
 		return nil
 	}
-	return scan.Options{Range: o.Range, Window: o.Window, Committed: o.Committed, Progress: o.Progress, Usage: o.Usage,
-		Markers: o.showsControl(), OnCorruption: skip}
-}
-
-func (o *CatOptions) showsControl() bool { return o.Control && !o.Committed }
-
-// searchOptions is like scanOptions, but lets the scan skip other keys.
-func (o *CatOptions) searchOptions(t target.Target, registry *schemas.Registry) scan.Options {
-	options := o.scanOptions(t)
-	if !o.showsControl() { // a key index omits control records
-		options.Keys = o.Keys.IndexKeys(registry != nil)
+	options := scan.Options{Range: o.Range, Window: o.Window, Committed: o.Committed, Progress: o.Progress,
+		Usage: o.Usage, Markers: o.Control, OnCorruption: skip}
+	if o.OneKey() && !o.Control { // a key index omits control records
+		options.Keys = o.WholeKey.IndexKeys(registry != nil)
 	}
 	if o.MarkAborted && !o.Committed {
 		options.Aborted = new(scan.AbortedBatches)
@@ -92,7 +86,7 @@ func (o *CatOptions) searchOptions(t target.Target, registry *schemas.Registry) 
 // Announce lets a partition of a cluster fetch the records for a later call with the same arguments.
 func Announce(t target.Target, o CatOptions, registry *schemas.Registry) {
 	if t.Source != nil {
-		scan.Announce(t.Source, o.searchOptions(t, registry))
+		scan.Announce(t.Source, o.scanOptions(t, registry))
 	}
 }
 
@@ -102,7 +96,7 @@ func Cat(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, visit
 	return CatDecoded(fsys, t, cfg, o, nil, func(r DecodedRecord) error { return visit(r.Record) })
 }
 
-// CatDecoded is like [Cat], but decodes the records unless registry is nil. Keys and Grep apply to the decoded form.
+// CatDecoded is like [Cat], but decodes the records unless registry is nil. The conditions apply to the decoded form.
 // o.Warn is called once for each distinct reason why decoding fails or is incomplete.
 func CatDecoded(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, registry *schemas.Registry,
 	visit func(DecodedRecord) error) error {
@@ -117,68 +111,82 @@ type Format func(out []byte, r *DecodedRecord) ([]byte, error)
 type Line struct {
 	kafka.TopicPartition
 	LineInfo
+	Key  []byte // only with [Output.WithKeys]
 	Text []byte
 }
 
 // LineInfo describes the record of a [Line].
 type LineInfo struct {
 	Offset, Timestamp                 int64
-	Tombstone, Transactional, Aborted bool
+	Tombstone, Transactional, Aborted bool // a [Sorter] preserves only Tombstone
 }
 
 // Output tells [Print] what to do with the records.
 type Output struct {
 	Format Format
 	Add    func(Line) error // the text is valid only during the call
-	Flush  func() error     // called whenever the search may have to wait for further matches
+	Flush  func() error     // called whenever the search may have to wait for further matches; may be nil
+	// WithKeys sets [Line.Key] to the key, or to its JSON if it was decoded. It stays nil for a null key.
+	WithKeys bool
 }
 
 // Print formats the records that [CatDecoded] selects on all cores, and adds them to out in log order.
 func Print(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, registry *schemas.Registry,
 	out Output) error {
-	c := &catSink{o: o, target: t, flush: out.Flush, visit: func(found *match) error {
+	c := &catSink{o: o, target: t, flush: out.Flush, visit: addingLines(t, out.Add)}
+	return c.search(fsys, cfg, &filter{registry: registry, format: out.Format, withKeys: out.WithKeys})
+}
+
+// An Extractor is like a [Format], but takes the record as it is stored.
+type Extractor func(out []byte, h *record.Header, r *record.Record) []byte
+
+// Extract is a faster form of [Print] that decodes only what the conditions need. With a nil extractor, the lines have
+// no text.
+func Extract(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, registry *schemas.Registry,
+	extract Extractor, add func(Line) error) error {
+	if extract == nil {
+		extract = func(out []byte, _ *record.Header, _ *record.Record) []byte { return out }
+	}
+	c := &catSink{o: o, target: t, visit: addingLines(t, add)}
+	return c.search(fsys, cfg, &filter{registry: registry, extract: extract})
+}
+
+func addingLines(t target.Target, add func(Line) error) func(*match) error {
+	tp := t.TopicPartition()
+	return func(found *match) error {
 		if found.err != nil {
 			return found.err
 		}
-		return out.Add(Line{t.TopicPartition(), found.info, found.text})
-	}}
-	return c.search(fsys, cfg, &filter{registry: registry, format: out.Format})
+		return add(Line{tp, found.info, found.key, found.text})
+	}
 }
 
 func (c *catSink) search(fsys vfs.FS, cfg commitlog.Config, f *filter) error {
 	o, t := &c.o, c.target
-	fsys = o.Usage.Counting(fsys)
-	log, err := target.OpenForScan(fsys, t, cfg)
+	c.fs = o.Usage.Counting(fsys)
+	log, err := target.OpenForScan(c.fs, t, cfg)
 	if err != nil {
 		return err
 	}
 	defer log.Close()
-	if o.Committed && t.Source == nil {
-		if c.committed, err = openCommitted(fsys, t); err != nil {
-			return err
-		}
-		defer c.committed.close()
-	}
-	f.keys, f.grep, f.control, f.topic = o.Keys, o.Grep, o.showsControl(), t.Topic
+	defer func() { c.committed.close() }()
+	f.use(o, t.Topic)
 	c.CatState = cmp.Or(o.State, new(CatState))
 	c.counted = c.undecoded
 	defer c.omitUndecoded()
-	from, to := o.Offsets(log)
-	options := o.searchOptions(t, f.registry)
+	options := o.scanOptions(t, f.registry)
 	if options.Aborted != nil && t.Source != nil {
 		f.isAborted = options.Aborted.Contains
 	} else if options.Aborted != nil {
-		finder := &abortFinder{fs: fsys, target: t}
+		finder := &abortFinder{fs: c.fs, target: t}
 		defer finder.finish(o.warn)
 		f.isAborted = finder.isAborted
 	}
 	if err := scan.Records(log, options, f.newMatches, c.take); err != nil {
 		return err
 	}
-	if o.Committed && t.Source != nil && (o.Limit == 0 || c.Records < o.Limit) {
-		if max(from, t.Source.Info().Stable) < to {
-			c.omitUnstable(t.Source.Info().Stable)
-		}
+	if o.Committed && t.Source != nil && !c.stopped {
+		return c.readUnstable(log, options, f)
 	}
 	return nil
 }
@@ -187,13 +195,15 @@ func (c *catSink) search(fsys vfs.FS, cfg commitlog.Config, f *filter) error {
 // limit.
 type catSink struct {
 	o      CatOptions
+	fs     vfs.FS
 	target target.Target
 	visit  func(*match) error
 	flush  func() error // may be nil
 	*CatState
 	counted undecodedRecords // the value of undecoded after earlier calls, which may have read the same offsets
+	stopped bool             // the limit was reached, or visit has ended the search
 
-	committed  *committedView // nil for read_uncommitted, and for a scan.Source, which hides records itself
+	committed  *committedView // opened for the first match in files; a scan.Source hides records itself
 	classified record.Header  // the batch that verdict applies to
 	verdict    visibility
 }
@@ -204,7 +214,7 @@ func (c *catSink) take(m *matches) error {
 	defer m.release()
 	for i := range m.found {
 		found := &m.found[i]
-		if err := c.classify(&m.batches[found.batch]); err != nil {
+		if err := c.classify(&m.batches[found.batch], found.mayBeSelected()); err != nil {
 			return err
 		}
 		if c.verdict != batchShown {
@@ -229,17 +239,26 @@ func (c *catSink) take(m *matches) error {
 		if found.err == nil && c.o.chosen != nil && !c.o.chosen(found.info.Offset) {
 			continue
 		}
-		if err := c.visit(found); err != nil {
+		if err := c.pass(found); err != nil {
+			c.stopped = true
 			return err
-		}
-		if c.Records++; c.Records == c.o.Limit {
-			return scan.ErrStop
 		}
 	}
 	if c.flush == nil {
 		return nil
 	}
 	return c.flush()
+}
+
+// pass hands a match to the caller, and returns [scan.ErrStop] at the limit.
+func (c *catSink) pass(found *match) error {
+	if err := c.visit(found); err != nil {
+		return err
+	}
+	if c.Records++; c.Records == c.o.Limit {
+		return scan.ErrStop
+	}
+	return nil
 }
 
 func (c *catSink) warnOfNearMiss(r *missedRecord) {
@@ -249,7 +268,7 @@ func (c *catSink) warnOfNearMiss(r *missedRecord) {
 	c.missed = true
 	suggestion, flags := suggest(r.byKey, r.byGrep), ""
 	if suggestion.Key != "" {
-		flags = " " + c.o.Keys.keyFlag(r.byKey.form)
+		flags = " " + r.byKey.term.keyFlag(r.byKey.form)
 	}
 	if suggestion.Grep != "" {
 		flags += " --grep " + shell.Quote(suggestion.Grep)
@@ -258,13 +277,27 @@ func (c *catSink) warnOfNearMiss(r *missedRecord) {
 		"notation; to select such records, pass%s", c.target.Name(), r.offset, flags))
 }
 
-// classify sets the verdict for a batch. It returns [scan.ErrStop] at the last stable offset.
-func (c *catSink) classify(h *record.Header) (err error) {
-	if c.committed == nil || *h == c.classified {
+// classify sets the verdict for a batch. It returns [scan.ErrStop] if an open transaction holds back a record that
+// the search wants.
+func (c *catSink) classify(h *record.Header, wanted bool) (err error) {
+	if !c.o.Committed || c.target.Source != nil || *h == c.classified && c.verdict != batchUnstable {
 		return nil
 	}
+	if c.committed == nil {
+		if c.committed, err = openCommitted(c.fs, c.target); err != nil {
+			return err
+		}
+	}
 	c.classified = *h
-	if c.verdict, err = c.committed.classify(*h); err == nil && c.verdict == batchUnstable {
+	c.verdict, err = c.committed.classify(*h)
+	if err == nil && c.verdict == batchUnstable && wanted {
+		err = c.awaitInFiles(h)
+	}
+	if x, ok := errors.AsType[*undecidedError](err); ok && c.o.Omit != nil {
+		c.o.Omit(c.target.OmitOffsets(target.Corrupt, x.first, x.marker, "%v", x))
+		return nil
+	}
+	if err == nil && c.verdict == batchUnstable && wanted {
 		c.omitUnstable(h.BaseOffset)
 		return scan.ErrStop
 	}
@@ -275,9 +308,4 @@ func (c *catSink) omitUndecoded() {
 	if c.undecoded != c.counted {
 		c.o.omit(c.undecoded.omission(c.target))
 	}
-}
-
-func (c *catSink) omitUnstable(from int64) {
-	c.o.omit(c.target.OmitOffsets(target.OpenTransaction, from, -1,
-		"a transaction is open, so read_committed omits the records from offset %d on", from))
 }

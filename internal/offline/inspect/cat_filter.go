@@ -1,7 +1,6 @@
 package inspect
 
 import (
-	"cmp"
 	"sync"
 	"unsafe"
 
@@ -11,12 +10,26 @@ import (
 
 // filter is the part of [Cat] that needs only one record at a time. It is safe for concurrent use.
 type filter struct {
-	keys, grep *Term // may be nil
-	control    bool
-	registry   *schemas.Registry // may be nil
-	topic      string
-	format     Format                    // if nil, records are kept unformatted
-	isAborted  func(*record.Header) bool // may be nil
+	Conditions
+	required []*Term // a batch is skipped unless it has the literals of each
+	control  bool
+	registry *schemas.Registry // may be nil
+	topic    string
+
+	// If both format and extract are nil, records are kept unformatted.
+	format    Format
+	extract   Extractor
+	withKeys  bool
+	isAborted func(*record.Header) bool // may be nil
+}
+
+func (f *filter) use(o *CatOptions, topic string) {
+	f.Conditions = o.Conditions
+	f.control = o.Control
+	f.topic = topic
+	if !f.Invert && f.registry == nil {
+		f.required = f.terms()
+	}
 }
 
 // matches collects the records that pass the filter, as the [scan.Part] of [Cat]. A record that the filter drops costs
@@ -29,12 +42,13 @@ type matches struct {
 	failures decodeFailures
 	missed   bool // a near miss (see [Term]) was found outside a transaction; later ones are dropped
 
-	keyPrefilter, grepPrefilter prefilter
+	prefilters []prefilter // one for each of filter.required
 
 	batch   *record.Header // the current batch
 	kept    bool           // the current batch has been appended to batches
 	aborted *bool          // of the current batch; nil until it has a match
 	view    DecodedRecord  // the current record
+	current evaluation     // of the current record
 	grown   int            // bytes of memory added by the current record
 }
 
@@ -42,14 +56,18 @@ type matches struct {
 type match struct {
 	batch   int // index in matches.batches
 	record  *DecodedRecord
+	key     []byte
 	text    []byte
 	info    LineInfo // set with text
 	err     error    // formatting error
 	failure *decodeFailure
 	missed  *missedRecord
-	// undecoded is the result of [filter.whyUndecided] for the record at info.Offset.
+	// undecoded is why the record at info.Offset cannot be compared.
 	undecoded string
 }
+
+// mayBeSelected is false for a near miss and a decoding failure, which only cause warnings.
+func (m *match) mayBeSelected() bool { return m.missed == nil && m.failure == nil }
 
 type missedRecord struct {
 	offset        int64
@@ -61,6 +79,7 @@ var matchesPool = sync.Pool{New: func() any { return new(matches) }}
 func (f *filter) newMatches() *matches {
 	m := matchesPool.Get().(*matches)
 	m.filter = f
+	m.prefilters = make([]prefilter, len(f.required))
 	return m
 }
 
@@ -80,39 +99,33 @@ func (m *matches) Batch(h *record.Header, entry []byte, again bool) bool {
 	m.batch = h
 	m.kept = false
 	m.aborted = nil
-	if h.IsControl() && !m.control {
+	if h.IsControl() && !m.control || !m.Invert && !m.allowsProducer(h) {
 		return false
 	}
-	return again || m.registry != nil || h.Codec() != record.None ||
-		m.keyPrefilter.passes(m.keys, entry) && m.grepPrefilter.passes(m.grep, entry)
+	if again || h.Codec() != record.None {
+		return true
+	}
+	for i, t := range m.required {
+		if !m.prefilters[i].passes(t, entry) {
+			return false
+		}
+	}
+	return true
 }
 
-// Add applies the filter to a record. It decodes the value only if the key can match.
+// Add applies the conditions to a record.
 func (m *matches) Add(r *record.Record) (bytes int) {
-	var key, value *schemas.Decoded
-	decodes := m.registry != nil && !m.batch.IsControl()
 	m.grown = 0
-	if decodes {
-		key = m.decode(r, schemas.Keys(m.topic), m.keys)
-	}
-	byKey := m.compareKey(r, key)
-	if byKey.outcome == miss {
-		m.keepUndecoded(r, m.whyUndecided(byKey.outcome, key, nil))
-		return m.grown
-	}
-	if decodes {
-		value = m.decode(r, schemas.Values(m.topic), m.grep)
-	}
-	byGrep := m.compareAll(r, key, value)
-	both := min(byKey.outcome, byGrep.outcome)
-	if both == hit {
-		m.keepRecord(r, key, value)
-		return m.grown
-	}
-	m.keepUndecoded(r, m.whyUndecided(byKey.outcome, key, value))
-	if both == nearMiss && !m.missed {
+	e := &m.current
+	m.evaluate(e, m.batch, r, m)
+	if e.outcome() == nearMiss && !m.missed {
 		m.missed = !m.batch.IsTransactional()
-		m.keep(match{missed: &missedRecord{r.Offset, byKey, byGrep}}, int(unsafe.Sizeof(missedRecord{})))
+		m.keep(match{missed: &missedRecord{r.Offset, e.byKey, e.byGrep}}, int(unsafe.Sizeof(missedRecord{})))
+	}
+	if m.selects(e) {
+		m.keepRecord(r, e)
+	} else if e.undecided != "" {
+		m.keep(match{undecoded: e.undecided, info: LineInfo{Offset: r.Offset}}, len(e.undecided))
 	}
 	return m.grown
 }
@@ -127,29 +140,40 @@ func (m *matches) batchAborted() bool {
 	return *m.aborted
 }
 
-func (m *matches) keepRecord(r *record.Record, key, value *schemas.Decoded) {
+func (m *matches) keepRecord(r *record.Record, e *evaluation) {
+	start := len(m.text)
+	found := match{info: LineInfo{r.Offset, r.Timestamp, r.Value == nil, m.batch.IsTransactional(), m.batchAborted()}}
+	if m.extract != nil {
+		m.text = m.extract(m.text, m.batch, r)
+		found.text = m.text[start:]
+		m.keep(found, len(found.text))
+		return
+	}
+	if !e.keyDecoded {
+		e.key = m.decodeKey(r, false)
+	}
+	if !e.valueDecoded {
+		e.value = m.decodeValue(r, false)
+	}
 	if m.format == nil {
-		own := &DecodedRecord{copyRecord(*m.batch, r), m.batchAborted(), key, value}
+		own := &DecodedRecord{copyRecord(*m.batch, r), found.info.Aborted, e.key, e.value}
 		m.keep(match{record: own}, own.heldBytes())
 		return
 	}
-	m.view = DecodedRecord{borrowRecord(m.batch, r), m.batchAborted(), key, value}
-	start := len(m.text)
+	m.view = DecodedRecord{borrowRecord(m.batch, r), found.info.Aborted, e.key, e.value}
 	text, err := m.format(m.text, &m.view)
+	m.view = DecodedRecord{}
 	if err != nil {
 		m.keep(match{err: err}, 0)
 		return
 	}
 	m.text = text
-	m.view = DecodedRecord{}
-	info := LineInfo{r.Offset, r.Timestamp, r.Value == nil, m.batch.IsTransactional(), m.batchAborted()}
-	m.keep(match{text: text[start:], info: info}, len(text)-start)
-}
-
-func (m *matches) keepUndecoded(r *record.Record, reason string) {
-	if reason != "" {
-		m.keep(match{undecoded: reason, info: LineInfo{Offset: r.Offset}}, len(reason))
+	found.text = text[start:]
+	if key := decodedOrRaw(r.Key, e.key); m.withKeys && key != nil {
+		m.text = append(m.text, key...)
+		found.key = m.text[len(text):]
 	}
+	m.keep(found, len(m.text)-start)
 }
 
 func (m *matches) keep(result match, bytes int) {
@@ -163,45 +187,23 @@ func (m *matches) keep(result match, bytes int) {
 	m.grown += int(unsafe.Sizeof(result)) + bytes
 }
 
-func (f *filter) compareKey(r *record.Record, key *schemas.Decoded) (c comparison) {
-	if f.keys == nil {
-		return comparison{outcome: hit}
-	}
-	if decodedOrRaw(r.Key, key) != nil {
-		f.keys.compare(&c, r.Key, key)
-	}
-	return c
+func (m *matches) decodeKey(r *record.Record, searched bool) *schemas.Decoded {
+	return m.decode(r, schemas.Keys, searched)
 }
 
-func (f *filter) compareAll(r *record.Record, key, value *schemas.Decoded) (c comparison) {
-	if f.grep == nil {
-		return comparison{outcome: hit}
-	}
-	f.grep.compare(&c, r.Key, key)
-	f.grep.compare(&c, r.Value, value)
-	for _, h := range r.Headers {
-		f.grep.compareHeader(&c, h)
-	}
-	return c
-}
-
-// whyUndecided returns the decoding problem without which a dropped record might have matched, or "".
-func (f *filter) whyUndecided(byKey outcome, key, value *schemas.Decoded) string {
-	switch {
-	case key == nil && value == nil:
-	case byKey == hit:
-		return cmp.Or(value.Problem(), key.Problem())
-	case !f.keys.storedOnly:
-		return key.Problem()
-	}
-	return ""
+func (m *matches) decodeValue(r *record.Record, searched bool) *schemas.Decoded {
+	return m.decode(r, schemas.Values, searched)
 }
 
 // decode returns nil unless the part is in Confluent's wire format. Data that may just be binary gets a warning only if
-// there is a term for this part.
-func (m *matches) decode(r *record.Record, p schemas.Part, term *Term) *schemas.Decoded {
+// a term searches this part.
+func (m *matches) decode(r *record.Record, partOf func(topic string) schemas.Part, searched bool) *schemas.Decoded {
+	if m.registry == nil || m.batch.IsControl() {
+		return nil
+	}
+	p := partOf(m.topic)
 	d := decodePart(m.registry, p, r)
-	if d != nil && (!d.MaybeBinary || term != nil && !term.storedOnly) {
+	if d != nil && (!d.MaybeBinary || searched) {
 		m.note(decodeFailure{r.Offset, p.Name(), "not decoded", d.Error, d.MaybeBinary})
 		m.note(decodeFailure{r.Offset, p.Name(), "only partly decoded", d.Warning, false})
 	}

@@ -14,7 +14,7 @@ type visibility int
 
 const (
 	batchShown    visibility = iota
-	batchHidden              // a marker, or part of an aborted transaction
+	batchHidden              // part of an aborted transaction
 	batchUnstable            // at or after the last stable offset, like every later batch
 )
 
@@ -43,19 +43,18 @@ func openCommitted(fsys vfs.FS, t target.Target) (*committedView, error) {
 }
 
 func (c *committedView) close() {
-	c.tail.close()
-	c.outcomes.close()
+	if c != nil {
+		c.tail.close()
+		c.outcomes.close()
+	}
 }
 
 // classify must be called with batches in log order. The caller may skip batches.
 func (c *committedView) classify(h record.Header) (visibility, error) {
-	if h.IsControl() {
-		return batchHidden, nil
-	}
 	if stable, err := c.tail.stableAt(h.BaseOffset); err != nil || !stable {
 		return batchUnstable, err
 	}
-	if !h.IsTransactional() {
+	if !h.IsTransactional() || h.IsControl() {
 		return batchShown, nil
 	}
 	if h.BaseOffset >= c.tail.start {

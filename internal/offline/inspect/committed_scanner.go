@@ -110,11 +110,17 @@ func (s *txnScanner) outcome(h record.Header) (visibility, error) {
 	case run.first > h.BaseOffset:
 		return batchShown, nil
 	case run.undecided:
-		return batchUnstable, fmt.Errorf("the outcome of the transaction at offset %d is unknown, because its marker may "+
-			"be the corrupt or missing batch at offset %d; run tidemark log verify, or read the uncommitted records too",
-			h.BaseOffset, run.marker)
+		return batchHidden, &undecidedError{run.first, run.marker}
 	}
 	return batchHidden, nil
+}
+
+// undecidedError says that the outcome of a transaction is unknown.
+type undecidedError struct{ first, marker int64 }
+
+func (e *undecidedError) Error() string {
+	return fmt.Sprintf("the outcome of the transaction at offset %d is unknown, because its marker may be the corrupt or "+
+		"missing batch at offset %d; run tidemark log verify, or read the uncommitted records too", e.first, e.marker)
 }
 
 func (s *txnScanner) readWhile(queried int64, undecided func() bool) error {

@@ -57,7 +57,11 @@ func checkStartInCluster(t target.Target, fromMs int64) *logsearch.DeletedStart 
 // offsets before the result of the lookup may have no records.
 func hasOlderRecords(leader Leader, start, ms int64) bool {
 	first, err := leader.StartOfTime(ms, new(scan.Usage))
-	return err == nil && first > start && !leader.IsCompacted()
+	if err != nil || first <= start {
+		return false
+	}
+	compacts, _ := leader.CleanupPolicy()
+	return !compacts
 }
 
 // oldestInSource returns the timestamp of the first record of a [scan.Source], or -1 if that is unknown. The result of

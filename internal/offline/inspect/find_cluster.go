@@ -18,8 +18,12 @@ type Leader interface {
 	LargestTimestamp(usage *scan.Usage) (commitlog.TimestampOffset, error)
 	// OldestTimestamp returns that of the first record, or -1 if the leader cannot tell.
 	OldestTimestamp(usage *scan.Usage) int64
-	// IsCompacted reports whether the leader states that the topic is compacted.
-	IsCompacted() bool
+	// CleanupPolicy reports whether the topic is compacted, if the leader states that.
+	CleanupPolicy() (compacts, known bool)
+	// CleanedTo returns the first offset that the cleaner has not seen, or -1 if the leader cannot tell.
+	CleanedTo() (int64, error)
+	// UpdateStable raises the last stable offset in [scan.Info] to the current one, but not past the end.
+	UpdateStable() error
 	// CheckMarker is [logsearch.CheckMarker].
 	CheckMarker(marker, ms int64, usage *scan.Usage) *logsearch.MarkerHit
 }

@@ -1,11 +1,16 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"math"
 	"slices"
 
 	"tidemark/internal/kafka"
+	"tidemark/internal/offline/schemas"
 	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/commitlog"
 	"tidemark/vfs"
 )
 
@@ -30,6 +35,12 @@ type GroupPosition struct {
 	topicID kafka.UUID
 }
 
+// NewGroupPosition returns a position of which only the offset is known.
+func NewGroupPosition(group, topic string, partition int32, offset int64) *GroupPosition {
+	return &GroupPosition{Type: "position", Group: group, Topic: topic, Partition: partition, Offset: offset,
+		CommitTimestamp: -1, Status: "unknown", EndOffset: -1, Lag: -1, UnreadTimestamp: -1}
+}
+
 // In reports whether the position belongs to partition t.
 func (p *GroupPosition) In(t target.Target) bool {
 	return p.Topic == t.Topic && p.Partition == t.Partition
@@ -39,9 +50,12 @@ func (p *GroupPosition) In(t target.Target) bool {
 func (s *StoredGroups) Positions() (all []*GroupPosition) {
 	for _, g := range s.Groups {
 		for _, c := range g.Offsets {
-			all = append(all, &GroupPosition{Type: "position", Group: g.ID, State: g.State, Members: len(g.Members),
-				Topic: c.Topic, Partition: c.Partition, Offset: c.Offset, CommitTimestamp: c.CommitMs,
-				Status: "unknown", EndOffset: -1, Lag: -1, UnreadTimestamp: -1, topicID: c.TopicID})
+			p := NewGroupPosition(g.ID, c.Topic, c.Partition, c.Offset)
+			p.State = g.State
+			p.Members = len(g.Members)
+			p.CommitTimestamp = c.CommitMs
+			p.topicID = c.TopicID
+			all = append(all, p)
 		}
 	}
 	return all
@@ -96,4 +110,55 @@ func MeasureLag(ctx context.Context, fsys vfs.FS, t target.Target, settings *tar
 		}
 	}
 	return nil
+}
+
+// MeasureLagInCluster is [MeasureLag] for the positions in one partition of a running cluster.
+func MeasureLagInCluster(t target.Target, positions []*GroupPosition) error {
+	info := t.Source.Info()
+	unread := map[int64]*Line{} // by committed offset; nil if no record follows
+	for _, p := range positions {
+		if _, known := unread[p.Offset]; !known && p.Offset >= info.Start {
+			unread[p.Offset] = nil
+			next := CatOptions{Range: Range{FromOffset: &p.Offset, ToOffset: &info.Stable}, Committed: true, Limit: 1}
+			err := Extract(nil, t, commitlog.Config{}, next, nil, nil, func(l Line) error {
+				unread[p.Offset] = &l
+				return nil
+			})
+			if err != nil {
+				return fmt.Errorf("%s: %w", t.Name(), err)
+			}
+		}
+		p.EndOffset = max(info.End, p.Offset) // the offsets were fetched after the end of the log
+		p.Lag = p.EndOffset - p.Offset
+		switch next := unread[p.Offset]; {
+		case p.Offset < info.Start:
+			p.Status = "deleted"
+		case next != nil:
+			p.Status = "lagging"
+			p.UnreadTimestamp = next.Timestamp
+		default:
+			p.Status = "caught-up"
+		}
+	}
+	return nil
+}
+
+// CountRead returns the number of selected records in a partition, and reports how many are below each position. The
+// offset of a position in an earlier topic of the same name says nothing about them.
+func CountRead(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, registry *schemas.Registry,
+	positions []*GroupPosition, report func(p *GroupPosition, read int64)) (total int64, _ error) {
+	ahead := slices.DeleteFunc(slices.Clone(positions), func(p *GroupPosition) bool { return p.Status == "recreated" })
+	slices.SortFunc(ahead, func(a, b *GroupPosition) int { return cmp.Compare(a.Offset, b.Offset) })
+	reach := func(offset int64) {
+		for ; len(ahead) > 0 && ahead[0].Offset <= offset; ahead = ahead[1:] {
+			report(ahead[0], total)
+		}
+	}
+	err := Extract(fsys, t, cfg, o, registry, nil, func(l Line) error {
+		reach(l.Offset)
+		total++
+		return nil
+	})
+	reach(math.MaxInt64)
+	return total, err
 }

@@ -24,9 +24,9 @@ func TestPatternsMatchEscapedJSON(t *testing.T) {
 		{`\n`, `C:\new`, false}, {"ë", `"\u00e`, false}, {"(?i)ë", `"\uzzzz\ud83d\`, false},
 	} {
 		term, data := must.Value(NewPatternTerm(c.pattern, regexp.Compile, func(string) {})), []byte(c.data)
-		s := NewSelector("t", nil, term, nil)
+		s := NewSelector("t", Conditions{Greps: []*Term{term}}, nil)
 		for i, r := range []record.Record{{Key: data}, {Value: data}, {Headers: []record.RecordHeader{{Value: data}}}} {
-			if got, _, _ := s.Selects(&r); got != c.want {
+			if got, _, _ := s.Selects(nil, &r); got != c.want {
 				t.Errorf("%s in %s, field %d: got %v", c.pattern, c.data, i, got)
 			}
 		}

@@ -68,18 +68,29 @@ func (t *Term) WhySkipped(sample SampledKey, registry *schemas.Registry) string 
 		return "it appears to have a schema; add --decode"
 	}
 	d := sample.Decode(registry)
-	if d == nil || d.MaybeBinary {
+	if d == nil || d.Error != "" {
 		return ""
-	} else if d.Error != "" {
-		return d.Error
 	}
 	isObject := func(json []byte) bool { return bytes.HasPrefix(json, []byte("{")) }
 	if isObject(d.JSON) && !slices.ContainsFunc(t.forms, func(f termVariant) bool { return isObject(f.data) }) {
 		return fmt.Sprintf("it has fields; specify the whole key, as in %.200s, or search with --key", []byte(d.JSON))
 	}
-	k := registry.LookUpKey(sample.Target.Topic, string(d.JSON), d)
-	if k.Err == nil && !slices.ContainsFunc(k.Stored, func(key []byte) bool { return bytes.Equal(key, sample.Key) }) {
-		return "its encoding is unusual; search with --key"
-	}
 	return ""
+}
+
+// CheckLookup returns an error if a lookup of the stored forms of a key would not find keys like this one.
+func (s SampledKey) CheckLookup(registry *schemas.Registry) error {
+	d := s.Decode(registry)
+	if d == nil || d.MaybeBinary {
+		return nil
+	}
+	at := fmt.Sprintf("the key at offset %d of %s", s.Offset, s.Target.Name())
+	if d.Error != "" {
+		return fmt.Errorf("%s has a schema that a lookup cannot use: %s", at, d.Error)
+	}
+	k := registry.LookUpKey(s.Target.Topic, string(d.JSON), d)
+	if k.Err == nil && !slices.ContainsFunc(k.Stored, func(key []byte) bool { return bytes.Equal(key, s.Key) }) {
+		return fmt.Errorf("%s has an unusual encoding", at)
+	}
+	return nil
 }

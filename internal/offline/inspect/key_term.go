@@ -68,10 +68,10 @@ func ParseHexKey(text string) ([]byte, error) {
 }
 
 // IndexKeys returns the keys to look up in a key index, or nil if any stored key could match. They include the near
-// misses that are whole keys, so that an index does not suppress that warning. t may be nil.
+// misses that are whole keys, so that an index does not suppress that warning.
 func (t *Term) IndexKeys(decoding bool) (keys [][]byte) {
 	switch {
-	case t == nil || !t.wholeKey || t.encodings != nil && t.encodings.Err != nil:
+	case !t.wholeKey || t.encodings != nil && t.encodings.Err != nil:
 		return nil
 	case t.encodings != nil:
 		keys = slices.Clone(t.encodings.Stored)

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// latestMatches keeps the positions of the matches of a topic that a [TimeSorter] would put last.
+// latestMatches keeps the positions of the matches of a topic that [NewTimeSorter] would put last.
 type latestMatches struct {
 	count int64
 	kept  []latestMatch

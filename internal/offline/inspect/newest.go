@@ -1,38 +1,55 @@
 package inspect
 
 import (
+	"bytes"
 	"cmp"
-	"maps"
-	"slices"
-
-	"tidemark/internal/kafka"
 )
 
-// Newest keeps the newest line of each topic. Within a partition, that is the one with the highest offset, which
-// compaction would keep. Offsets of different partitions cannot be compared, so there the larger timestamp wins, and
-// then the higher partition number. The zero value is ready for use.
-type Newest struct {
-	last map[kafka.TopicPartition]Line
+// NewNewest returns a sorter that keeps only the newest line for each value of [Line.Key] in a topic, and sorts the
+// lines by topic and key.
+//
+// Within a partition, the newest line is the one with the highest offset, which compaction would keep. Offsets of
+// different partitions cannot be compared, so there the larger timestamp wins, and then the higher partition number.
+func NewNewest() *Newest {
+	n := new(Newest)
+	n.order = func(a, b *Line) int {
+		return cmp.Or(compareKeys(a, b), cmp.Compare(a.Partition, b.Partition), cmp.Compare(b.Offset, a.Offset))
+	}
+	n.redundant = func(a, b *Line) bool { return a.Partition == b.Partition && compareKeys(a, b) == 0 }
+	return n
 }
 
-// Add copies the line if it is the newest of its partition so far. It never fails.
-func (n *Newest) Add(l Line) error {
-	if n.last == nil {
-		n.last = map[kafka.TopicPartition]Line{}
+// Newest is the result of [NewNewest]. It must be closed.
+type Newest struct{ Sorter }
+
+func compareKeys(a, b *Line) int {
+	if a.Topic != b.Topic {
+		return cmp.Compare(a.Topic, b.Topic)
 	}
-	if before, ok := n.last[l.TopicPartition]; !ok || l.Offset > before.Offset {
-		l.Text = append(before.Text[:0], l.Text...)
-		n.last[l.TopicPartition] = l
-	}
-	return nil
+	return bytes.Compare(a.Key, b.Key)
 }
 
-// Lines returns one line for each topic, sorted by topic.
-func (n *Newest) Lines() []Line {
-	lines := slices.SortedFunc(maps.Values(n.last), func(a, b Line) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), newestFirst(a, b))
+// Finish calls visit with the newest line of each key.
+func (n *Newest) Finish(visit func(Line) error) error {
+	var best Line
+	found := false
+	err := n.Sorter.Finish(func(l Line) error {
+		otherKey := !found || compareKeys(&best, &l) != 0
+		if found && otherKey {
+			if err := visit(best); err != nil {
+				return err
+			}
+		}
+		if otherKey || newestFirst(l, best) < 0 {
+			best.copyFrom(&l)
+			found = true
+		}
+		return nil
 	})
-	return slices.CompactFunc(lines, func(a, b Line) bool { return a.Topic == b.Topic })
+	if err != nil || !found {
+		return err
+	}
+	return visit(best)
 }
 
 // newestFirst orders lines from different partitions of a topic.

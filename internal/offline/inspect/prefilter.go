@@ -11,9 +11,9 @@ type prefilter struct {
 // prefilterSampleBytes is the size of the sample from the first batch.
 const prefilterSampleBytes = 4 << 10
 
-// passes returns false only if no part of data can match p, which may be nil.
+// passes returns false only if no part of data can match p.
 func (f *prefilter) passes(p *Term, data []byte) bool {
-	if p == nil || p.needed == nil {
+	if p.needed == nil {
 		return true
 	}
 	if f.rarest == nil {

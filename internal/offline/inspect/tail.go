@@ -87,8 +87,7 @@ func (l *Tail) nextWindow() CatOptions {
 // searchWindow searches the next window, and makes the following one windowGrowth times as large.
 func (l *Tail) searchWindow() {
 	o := l.nextWindow()
-	noText := func(out []byte, _ *DecodedRecord) ([]byte, error) { return out, nil }
-	l.err = Print(l.fs, l.target, l.config, o, l.registry, Output{Format: noText, Add: l.add})
+	l.err = Extract(l.fs, l.target, l.config, o, l.registry, nil, l.add)
 	l.trim()
 	l.searched = o.Window.From
 	l.windowSize = min(windowGrowth*l.windowSize, o.Window.From)

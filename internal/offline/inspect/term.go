@@ -210,11 +210,8 @@ func (t *Term) addHeader(text string) {
 	if m == nil {
 		return
 	}
-	t.headers = []record.RecordHeader{{Key: []byte(m[1]), Value: []byte(m[2])}}
-	for _, r := range interpretations(m[2]) {
-		if !isPrintable(r.data) && !r.isDoubtful() {
-			t.headers = append(t.headers, record.RecordHeader{Key: []byte(m[1]), Value: r.data})
-		}
+	for _, value := range headerValues(m[2]) {
+		t.headers = append(t.headers, record.RecordHeader{Key: []byte(m[1]), Value: value})
 	}
 }
 
@@ -248,6 +245,7 @@ func (t *Term) findNeeded() {
 type comparison struct {
 	outcome outcome
 	form    *termVariant // the form that caused a near miss
+	term    *Term        // set by [comparison.lower]
 }
 
 // compare matches the term against a key, a value or a part of a header, and updates c. d may be nil.
@@ -279,7 +277,7 @@ func (t *Term) compareForms(c *comparison, field []byte, least outcome) {
 			found = f.inText
 		}
 		if found >= least && found > c.outcome {
-			*c = comparison{found, f}
+			*c = comparison{outcome: found, form: f}
 		}
 	}
 }

@@ -2,13 +2,13 @@ package inspect
 
 import (
 	"bytes"
+	"encoding/binary"
 	"slices"
 	"sort"
 	"sync/atomic"
 	"unicode/utf8"
-	"unsafe"
 
-	"tidemark/internal/offline/scan"
+	"tidemark/internal/offline/schemas"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
@@ -27,6 +27,7 @@ type LargeRecord struct {
 	ValueBytes  int64  `json:"valueBytes"`
 	HeaderBytes int64  `json:"headerBytes"`
 	KeyStart    Text   `json:"keyStart"`
+	Aborted     bool   `json:"aborted,omitempty"`
 }
 
 // LargestRecords collects the largest records.
@@ -37,27 +38,63 @@ type LargestRecords struct {
 	Records []*LargeRecord
 }
 
-// Scan adds the largest data records in a range of a partition. It ignores the record filters and the limit in o.
-func (t *LargestRecords) Scan(fsys vfs.FS, from target.Target, cfg commitlog.Config, o CatOptions) error {
-	log, err := target.OpenForScan(o.Usage.Counting(fsys), from, cfg)
-	if err != nil {
-		return err
-	}
-	defer log.Close()
+// Scan adds the largest selected records of a partition.
+func (t *LargestRecords) Scan(fsys vfs.FS, from target.Target, cfg commitlog.Config, o CatOptions,
+	registry *schemas.Registry) error {
 	var floor atomic.Int64
 	floor.Store(t.floor())
-	newPart := func() *candidates {
-		return &candidates{top: LargestRecords{By: t.By, Limit: t.Limit}, floor: floor.Load()}
-	}
-	return scan.Records(log, o.scanOptions(from), newPart, func(c *candidates) error {
-		for _, l := range c.top.Records {
-			l.Topic = from.Topic
-			l.Partition = from.Partition
-			t.insert(l)
+	describe := func(out []byte, _ *record.Header, r *record.Record) []byte {
+		sizes := [3]int64{int64(len(r.Key)), int64(len(r.Value))}
+		for _, h := range r.Headers {
+			sizes[2] += int64(len(h.Key) + len(h.Value))
 		}
-		floor.Store(t.floor())
+		if l := withSizes(sizes); t.size(&l) <= floor.Load() {
+			return out
+		}
+		for _, n := range sizes {
+			out = binary.BigEndian.AppendUint32(out, uint32(n))
+		}
+		if r.Key == nil {
+			return out
+		}
+		return append(append(out, hasKey), startOf(r.Key, maxKeyStart)...)
+	}
+	return Extract(fsys, from, cfg, o, registry, describe, func(found Line) error {
+		if len(found.Text) > 0 {
+			t.insert(parseLarge(found))
+			floor.Store(t.floor())
+		}
 		return nil
 	})
+}
+
+const (
+	maxKeyStart = 40
+	hasKey      = 1 // precedes the key in the text of a line, because a null key differs from an empty one
+)
+
+// withSizes takes the sizes of the key, the value and the headers.
+func withSizes(sizes [3]int64) LargeRecord {
+	return LargeRecord{Type: "large", KeyBytes: sizes[0], ValueBytes: sizes[1], HeaderBytes: sizes[2],
+		Bytes: sizes[0] + sizes[1] + sizes[2]}
+}
+
+func parseLarge(found Line) *LargeRecord {
+	var sizes [3]int64
+	text := found.Text
+	for i := range sizes {
+		sizes[i] = int64(binary.BigEndian.Uint32(text))
+		text = text[4:]
+	}
+	l := withSizes(sizes)
+	l.Topic, l.Partition = found.Topic, found.Partition
+	l.Offset = found.Offset
+	l.Timestamp = found.Timestamp
+	l.Aborted = found.Aborted
+	if len(text) > 0 {
+		l.KeyStart = bytes.Clone(text[1:])
+	}
+	return &l
 }
 
 // floor returns the size that a record must exceed to enter the list.
@@ -75,31 +112,6 @@ func (t *LargestRecords) insert(l *LargeRecord) {
 	}
 }
 
-// candidates is the [scan.Part] of [LargestRecords]. It collects the records of one part that are large enough to enter
-// the list.
-type candidates struct {
-	top   LargestRecords
-	floor int64
-}
-
-func (*candidates) Batch(h *record.Header, _ []byte, _ bool) bool { return !h.IsControl() }
-
-func (c *candidates) Add(r *record.Record) (bytes int) {
-	l := LargeRecord{Type: "large", Offset: r.Offset, Timestamp: r.Timestamp, KeyBytes: int64(len(r.Key)),
-		ValueBytes: int64(len(r.Value))}
-	for _, h := range r.Headers {
-		l.HeaderBytes += int64(len(h.Key) + len(h.Value))
-	}
-	l.Bytes = l.KeyBytes + l.ValueBytes + l.HeaderBytes
-	if c.top.size(&l) <= c.floor {
-		return 0
-	}
-	l.KeyStart = keyStart(r.Key)
-	c.top.insert(new(l))
-	c.floor = max(c.floor, c.top.floor())
-	return int(unsafe.Sizeof(l)) + len(l.KeyStart)
-}
-
 func (t *LargestRecords) size(l *LargeRecord) int64 {
 	switch t.By {
 	case "key":
@@ -112,12 +124,11 @@ func (t *LargestRecords) size(l *LargeRecord) int64 {
 	return l.Bytes
 }
 
-// keyStart copies the first bytes of a key without splitting a character.
-func keyStart(key []byte) []byte {
-	const most = 40
-	end := min(len(key), most)
-	for end < len(key) && end > most-utf8.UTFMax && !utf8.RuneStart(key[end]) {
+// startOf copies the first bytes of data without splitting a character.
+func startOf(data []byte, most int) []byte {
+	end := min(len(data), most)
+	for end < len(data) && end > most-utf8.UTFMax && !utf8.RuneStart(data[end]) {
 		end--
 	}
-	return bytes.Clone(key[:end])
+	return bytes.Clone(data[:end])
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // The fields of these types are the columns of a file, in order. The JSON columns are in the middle, so there is one
-// type for files with them and one for files without.
+// type for files with them and one for files without. Either can be followed by the column aborted.
 type (
 	plainRow struct {
 		commonColumns
@@ -19,6 +19,16 @@ type (
 		KeyJSON     []byte `parquet:"key_json,optional,string"`
 		ValueJSON   []byte `parquet:"value_json,optional,string"`
 		TimestampMs *int64 `parquet:"timestamp_ms,optional"`
+	}
+
+	markedPlainRow struct {
+		plainRow
+		Aborted bool `parquet:"aborted"`
+	}
+
+	fullRow struct {
+		decodedRow
+		Aborted bool `parquet:"aborted"`
 	}
 
 	commonColumns struct {
@@ -50,6 +60,7 @@ type Row struct {
 	Key, Value         []byte
 	Headers            []record.RecordHeader
 	KeyJSON, ValueJSON []byte
+	Aborted            bool
 }
 
 // IsDate reports whether a timestamp is in the years 1 to 9999. Readers reject the whole timestamp column if one value
@@ -60,7 +71,7 @@ func IsDate(ms int64) bool {
 }
 
 // columns returns the row with all columns that a file can have.
-func (r Row) columns(topic string, partition int32) decodedRow {
+func (r Row) columns(topic string, partition int32) fullRow {
 	c := decodedRow{
 		commonColumns: commonColumns{Topic: topic, Partition: partition, Offset: r.Offset, Key: r.Key, Value: r.Value},
 		KeyJSON:       r.KeyJSON, ValueJSON: r.ValueJSON,
@@ -74,8 +85,10 @@ func (r Row) columns(topic string, partition int32) decodedRow {
 	for _, h := range r.Headers {
 		c.Headers = append(c.Headers, header{Key: validText(string(h.Key)), Value: h.Value})
 	}
-	return c
+	return fullRow{c, r.Aborted}
 }
+
+func (r fullRow) plain() plainRow { return plainRow{r.commonColumns, r.TimestampMs} }
 
 // sizeBytes estimates the size of a row before compression.
 func (r Row) sizeBytes() int {

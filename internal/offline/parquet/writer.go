@@ -27,13 +27,24 @@ type Writer struct {
 	inGroup   int // bytes in the open row group
 }
 
-// NewWriter starts a file. withJSON adds the columns key_json and value_json.
-func NewWriter(out io.Writer, topic string, partition int32, withJSON bool) *Writer {
+// Columns selects the optional columns.
+type Columns struct {
+	JSON    bool // key_json and value_json
+	Aborted bool
+}
+
+// NewWriter starts a file.
+func NewWriter(out io.Writer, topic string, partition int32, optional Columns) *Writer {
 	w := &Writer{topic: validText(topic), partition: partition, out: countingWriter{to: out}}
-	if withJSON {
-		w.file = newFile(&w.out, func(r decodedRow) decodedRow { return r })
-	} else {
-		w.file = newFile(&w.out, func(r decodedRow) plainRow { return plainRow{r.commonColumns, r.TimestampMs} })
+	switch {
+	case optional.JSON && optional.Aborted:
+		w.file = newFile(&w.out, func(r fullRow) fullRow { return r })
+	case optional.JSON:
+		w.file = newFile(&w.out, func(r fullRow) decodedRow { return r.decodedRow })
+	case optional.Aborted:
+		w.file = newFile(&w.out, func(r fullRow) markedPlainRow { return markedPlainRow{r.plain(), r.Aborted} })
+	default:
+		w.file = newFile(&w.out, fullRow.plain)
 	}
 	return w
 }
@@ -86,9 +97,9 @@ func writeFooter(out *countingWriter, footer *format.FileMetaData) error {
 	return err
 }
 
-// file is the library's writer for either type of row.
+// file is the library's writer for any type of row.
 type file interface {
-	add(decodedRow) error
+	add(fullRow) error
 	Flush() error
 	Close() error
 	File() parquet.FileView
@@ -96,13 +107,13 @@ type file interface {
 
 type fileOf[T any] struct {
 	*parquet.GenericWriter[T]
-	pick func(decodedRow) T
+	pick func(fullRow) T
 	row  [1]T
 }
 
 // newFile starts a file with the columns of T. It asks for plain values in pages of version 1, which all readers
 // support.
-func newFile[T any](out io.Writer, pick func(decodedRow) T) file {
+func newFile[T any](out io.Writer, pick func(fullRow) T) file {
 	options := []parquet.WriterOption{
 		&parquet.WriterConfig{CreatedBy: "tidemark"},
 		parquet.NewSchema("record", parquet.SchemaOf(new(T))),
@@ -116,7 +127,7 @@ func newFile[T any](out io.Writer, pick func(decodedRow) T) file {
 	return &fileOf[T]{GenericWriter: parquet.NewGenericWriter[T](out, options...), pick: pick}
 }
 
-func (f *fileOf[T]) add(r decodedRow) error {
+func (f *fileOf[T]) add(r fullRow) error {
 	f.row[0] = f.pick(r)
 	_, err := f.Write(f.row[:])
 	return err

@@ -28,7 +28,7 @@ func footerOf(t *testing.T, file []byte) (footer format.FileMetaData, start int6
 // The tests of "log export" under the tag oracle read the contents with pyarrow and DuckDB.
 func TestRowGroupsCoverTheFile(t *testing.T) {
 	var file bytes.Buffer
-	w, value := NewWriter(&file, "t", 0, false), make([]byte, pageBytes)
+	w, value := NewWriter(&file, "t", 0, Columns{}), make([]byte, pageBytes)
 	const rows = groupBytes/pageBytes + 3
 	for i := range int64(rows) {
 		if err := w.Write(Row{Offset: i, Value: value}); err != nil {
@@ -63,7 +63,7 @@ func TestTimestampThatIsNotADate(t *testing.T) {
 	const ms, ns = 1_790_000_000_000, 1_790_000_000_000_000_000
 	for _, withJSON := range []bool{false, true} {
 		var file bytes.Buffer
-		w := NewWriter(&file, "t", 0, withJSON)
+		w := NewWriter(&file, "t", 0, Columns{JSON: withJSON})
 		for _, timestamp := range []int64{ms, ns, -ns, -1} {
 			_ = w.Write(Row{Timestamp: timestamp}) // Close returns the error
 		}
@@ -86,14 +86,14 @@ func TestTimestampThatIsNotADate(t *testing.T) {
 func TestWriteErrorIsKept(t *testing.T) {
 	r, closed := io.Pipe()
 	_ = r.Close()
-	if _, err := NewWriter(closed, "t", 0, true).Close(); !errors.Is(err, io.ErrClosedPipe) {
+	if _, err := NewWriter(closed, "t", 0, Columns{JSON: true}).Close(); !errors.Is(err, io.ErrClosedPipe) {
 		t.Errorf("got %v", err)
 	}
 }
 
 func TestNullIsNotEmpty(t *testing.T) {
 	var file bytes.Buffer
-	w := NewWriter(&file, "t", 0, true)
+	w := NewWriter(&file, "t", 0, Columns{JSON: true})
 	for _, b := range [][]byte{nil, {}} {
 		headers := []record.RecordHeader{{Key: []byte("h"), Value: b}}
 		if err := w.Write(Row{Key: b, Value: b, Headers: headers, KeyJSON: b, ValueJSON: b}); err != nil {

@@ -30,9 +30,14 @@ func (r Range) Offsets(log Log) (from, to int64) {
 
 // in returns the range as a filter for one log.
 func (o *Options) in(log Log) filter.Filter {
-	r := o.Range
+	f := o.Filter(log)
+	f.SkipMarkers = o.Timed() && !o.Markers
+	return f
+}
+
+// Filter returns the filter for the records of the range in one log.
+func (r Range) Filter(log Log) filter.Filter {
 	f := filter.Offsets(r.Offsets(log))
-	f.SkipMarkers = r.Timed() && !o.Markers
 	if r.FromTime != nil {
 		f.Earliest = max(*r.FromTime, math.MinInt64+1) // math.MinInt64 would leave the side open
 	}
@@ -60,11 +65,16 @@ type Window struct {
 	Contiguous bool
 }
 
-func (w *Window) narrow(f filter.Filter) filter.Filter {
-	if w != nil {
-		f.From = max(f.From, w.From)
-		f.To = min(f.To, w.To)
+// Narrow returns the part of the offsets [from, to) that is in the window. A nil window has all offsets.
+func (w *Window) Narrow(from, to int64) (int64, int64) {
+	if w == nil {
+		return from, to
 	}
+	return max(from, w.From), min(to, w.To)
+}
+
+func (w *Window) narrow(f filter.Filter) filter.Filter {
+	f.From, f.To = w.Narrow(f.From, f.To)
 	return f
 }
 

@@ -42,8 +42,6 @@ type Options struct {
 	// MaxLateness, if set, is how far a timestamp can be behind those of earlier records. It ends the scan of a time range
 	// if the leader cannot search. The remaining offsets are an omission.
 	MaxLateness *time.Duration
-	// TrustAppendTime makes one minute the default of MaxLateness for a log with LogAppendTime.
-	TrustAppendTime bool
 	// OnLargeScan receives an estimate of the bytes if many are fetched without an index. It is called at most once.
 	OnLargeScan func(bytes int64)
 	// OnTrailingGap receives the last offsets of a read, [from, to), if the leader confirms that they have no batch.

@@ -93,8 +93,17 @@ func (s session) mayBeCompacted() bool {
 	return policy.compacts || !policy.known
 }
 
-// IsCompacted reports whether the leader states that the cleanup.policy of the topic includes compaction.
+// CleanupPolicy reports whether the cleanup.policy of the topic includes compaction, if the leader states it.
+func (p *Partition) CleanupPolicy() (compacts, known bool) {
+	policy := p.newSession().cleanupPolicy()
+	return policy.compacts, policy.known
+}
+
+// IsCompacted reports whether the leader states that the topic is compacted.
 func (p *Partition) IsCompacted() bool { return p.newSession().cleanupPolicy().compacts }
+
+// CleanedTo returns the first offset that the cleaner has not seen, or -1 if the leader cannot tell.
+func (p *Partition) CleanedTo() (int64, error) { return -1, nil }
 
 func (s session) cleanupPolicy() *cleanupPolicy {
 	c := s.cluster

@@ -182,14 +182,12 @@ func TestCostOfATimeRangeOnKafka(t *testing.T) {
 		lateness   *time.Duration
 		appendTime bool
 		future     bool
-		complete   bool
 		stops      bool
 	}
 	cases(t, map[string]test{
 		"default":          {},
 		"maximum lateness": {lateness: new(time.Minute), stops: true},
-		"LogAppendTime":    {appendTime: true, stops: true},
-		"complete result":  {appendTime: true, complete: true},
+		"LogAppendTime":    {appendTime: true},
 		"wrong clock":      {lateness: new(time.Minute), future: true},
 	}, func(t *testing.T, b *fakeBroker, c test) {
 		b.appendTime = c.appendTime
@@ -202,7 +200,7 @@ func TestCostOfATimeRangeOnKafka(t *testing.T) {
 		p, announced := b.open()[0], int64(0)
 		p.cluster.MaxLateness, p.cluster.OnLargeScan = c.lateness, func(bytes int64) { announced = bytes }
 		q := since(p, 100_000)
-		q.Latest, p.cluster.TrustAppendTime = 200_000, !c.complete
+		q.Latest = 200_000
 		got := must.Value(read(p, q))
 		if c.stops {
 			wantOmissions(t, p, "max-lateness 28 1000")
@@ -267,7 +265,7 @@ func TestBackwardSearchesShareTheirRequests(t *testing.T) {
 		b.write(-1, 1, sequence(1000)...)
 		var tails []*inspect.Tail
 		for _, p := range b.open() {
-			o := inspect.CatOptions{Keys: inspect.NewStoredKeyTerm([]byte("absent"))}
+			o := inspect.CatOptions{Conditions: inspect.Conditions{WholeKey: inspect.NewStoredKeyTerm([]byte("absent"))}}
 			tails = append(tails, inspect.NewTail(nil, p.target(), commitlog.Config{}, o, nil, 1))
 		}
 		defer within(t, 30*roundTrip)()

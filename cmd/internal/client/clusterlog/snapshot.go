@@ -41,6 +41,19 @@ func (s session) takeSnapshot() (*snapshot, error) {
 	return &snapshot{Info: info, known: true, epoch: epoch}, err
 }
 
+// UpdateStable raises the last stable offset to the current one, but not past the end of the snapshot. It must not be
+// called during a read.
+func (p *Partition) UpdateStable() error {
+	s := p.newSession()
+	_, stable, err := s.currentOffsets()
+	if err == nil && stable > s.info.Stable {
+		next := &snapshot{Info: s.info.Info, known: true, epoch: s.info.epoch, onlyInEpoch: s.info.onlyInEpoch}
+		next.Stable = stable
+		p.current.Store(next)
+	}
+	return err
+}
+
 // currentEnd returns the high watermark and the leader's epoch, once the high watermark has reached the session's end.
 func (s session) currentEnd() (end int64, epoch int32, err error) {
 	err = s.retry(func(r route) error {

@@ -1,11 +1,9 @@
 package clusterlog
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math"
-	"time"
 
 	"tidemark/internal/human"
 	"tidemark/internal/kafka/protocol"
@@ -68,17 +66,14 @@ func (s *stream) readMissedRemote(first int64) error {
 	return s.readRanges([]protocol.OffsetRange{remote})
 }
 
-// appendTimeLateness is the default maximum lateness with LogAppendTime. It allows for leaders whose clocks differ.
-const appendTimeLateness = time.Minute
-
 // endOfTime returns the offset from which the maximum lateness rules out a record in the time range of the query.
 func (s *stream) endOfTime() (int64, error) {
 	const none = math.MaxInt64
 	c := s.cluster
-	if c.MaxLateness == nil && !c.TrustAppendTime {
+	if c.MaxLateness == nil {
 		return none, nil
 	}
-	lateness := cmp.Or(c.MaxLateness, new(appendTimeLateness)).Milliseconds()
+	lateness := c.MaxLateness.Milliseconds()
 	if s.next >= s.end || s.query.Latest < 0 || s.query.Latest >= math.MaxInt64-lateness {
 		return none, nil
 	}
@@ -94,21 +89,13 @@ func (s *stream) endOfTime() (int64, error) {
 	if late == nil || human.InFuture(late.MaxTimestamp, c.env.Now().UnixMilli()) { // that only shows a wrong clock
 		return none, nil
 	}
-	// The last batch is checked too, because the config may have changed.
-	if c.MaxLateness == nil && (late.TimestampType() != record.LogAppendTime || !s.hasAppendTime(s.info.End-1)) {
-		return none, nil
-	}
 	return late.NextOffset(), nil
 }
 
 // omitLate covers the rest of the log, so that all windows of a backward search report the same omission.
 func (s *stream) omitLate(from int64) *omission {
-	lateness, origin := appendTimeLateness, "the default of --max-lateness for LogAppendTime"
-	if given := s.cluster.MaxLateness; given != nil {
-		lateness, origin = *given, "--max-lateness"
-	}
 	cause := fmt.Errorf("the search stops early and may miss matches from offset %d on, if timestamps are out of order "+
-		"by more than %s (%s)", from, lateness, origin)
+		"by more than %s (--max-lateness)", from, s.cluster.MaxLateness)
 	return &omission{s.target().OmitOffsets(target.MaxLateness, from, s.info.End, "%v", cause), cause}
 }
 
@@ -124,10 +111,4 @@ func (s session) firstDataBatch(offset, ms int64) *record.Header {
 		offset = h.NextOffset()
 	}
 	return nil
-}
-
-// hasAppendTime leaves errors to the scan, which then reads the same offset.
-func (s session) hasAppendTime(offset int64) bool {
-	h, _ := s.headerAt(offset)
-	return h != nil && h.TimestampType() == record.LogAppendTime
 }

@@ -77,7 +77,7 @@ func TestLogToolsReadABackup(t *testing.T) {
 			Partitions: []*backup.Partition{{End: end, PlainEnd: end}}}}}), w.Close())
 		expectOnBackup(t, "log verify", dir, 0, "this is a backup")
 		address := brokertest.StartReadOnly(t, dir).Addresses()[0]
-		for _, command := range []string{"log cat --isolation read_committed", "log find --time 2001-01-01"} {
+		for _, command := range []string{"log cat" + mayBePartial, "log find --time 2001-01-01"} {
 			want := expectOnBackup(t, command, source, 0)
 			expectOnBackup(t, command, dir, 0, want)
 			expectOnBackup(t, command+" --point 1", dir, 0, want)

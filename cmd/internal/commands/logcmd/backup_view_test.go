@@ -100,9 +100,10 @@ func TestLogToolsReadARestorePoint(t *testing.T) {
 			}
 		}
 	}
-	want := expectOnBackup(t, catCommitted, d.Path+"/copies/1/orders-0", 0)
-	if expectOnBackup(t, catCommitted, d.Path, 0) != want ||
-		expectOnBackup(t, catCommitted+"--bootstrap-server", serveBackup(t, d, 0), 0) != want {
+	const anyCopy = catCommitted + mayBePartial // the copy ends inside a transaction
+	want := expectOnBackup(t, anyCopy, d.Path+"/copies/1/orders-0", 0)
+	if expectOnBackup(t, anyCopy, d.Path, 0) != want ||
+		expectOnBackup(t, anyCopy+" --bootstrap-server", serveBackup(t, d, 0), 0) != want {
 		t.Error("without a point, the records differ from those of the copy")
 	}
 	for _, pattern := range []string{"/orders-*", "/orders-0/*.log", "/*/*.log", "/*"} {

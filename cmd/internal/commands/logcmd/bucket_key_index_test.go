@@ -174,7 +174,7 @@ func (w countedResponse) Write(p []byte) (int, error) {
 }
 
 func (b *indexedBucket) searchOffline(t *testing.T) []int64 {
-	return catRareKey(t, "--config", b.config, b.address)
+	return catRareKey(t, "--config", b.config, "--fail-if-partial=false", "--isolation", readUncommitted, b.address)
 }
 
 func catRareKey(t *testing.T, args ...string) (offsets []int64) {

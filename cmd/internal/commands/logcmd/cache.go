@@ -46,7 +46,7 @@ func (o *options) cache(args []string, files bool) error {
 	if err != nil {
 		return err
 	}
-	targets, err := o.targets(args, settings)
+	targets, err := o.localTargets(args, settings)
 	if err != nil {
 		return err
 	}

@@ -99,8 +99,11 @@ func TestSearchFlagsThatConflict(t *testing.T) {
 		"export --set a=b" + cluster:                "the brokers apply",
 		"cat --history latest" + cluster:            "specify the bucket",
 		"cat --topic __cluster_metadata" + cluster:  "specify its directory",
-		"cat --newest dir":                          "needs --key-equals",
-		"cat --newest --key-equals a --limit 1 dir": "one record for each topic",
+		"top --invert dir":                          "needs a filter",
+		"histogram --producer 1 --producer 2 dir":   "--producer 5,7",
+		"export --header a=b -o out dir":            "need --format parquet",
+		"groups s3://bucket":                        "has no committed offsets",
+		"cat --newest --key-equals a --limit 1 dir": "one record for each key",
 		"cat --key-equals a --key-equals b dir":     "specify one key",
 		"cat --key-equals a --key-hex 00 dir":       "only one of",
 		"cat --follow dir":                          "needs a running cluster",
@@ -121,8 +124,6 @@ func TestClientSettingsOfASearch(t *testing.T) {
 	expectLog(t, command, 2, "--command-config", "no such file")
 	must.Succeed(t, os.WriteFile(file, []byte("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN"), 0o600))
 	expectLog(t, command, 2, "JAAS")
-	must.Succeed(t, os.WriteFile(file, []byte("isolation.level=read_committed"), 0o600))
-	expectLog(t, command, 0, "pass --isolation read_committed")
 }
 
 func TestSearchSkipsTheRemoteLogMetadata(t *testing.T) {

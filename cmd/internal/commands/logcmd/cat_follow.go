@@ -62,58 +62,55 @@ func isClosedPipe(file *os.File) (closed bool) {
 
 // subscriber is the [clusterlog.Subscriber] of --follow.
 type subscriber struct {
-	o        *options
-	newScan  func(target.Target) partitionScan
-	read     func(partitionScan) error
-	caughtUp func()
+	*catRun
+	read func(partitionScan) error
 
-	lines  *lineWriter
-	topics map[string]bool
-	starts map[kafka.TopicPartition]int64 // of the partitions that existed at the start
-	scans  map[kafka.TopicPartition]partitionScan
+	followed map[string]bool                // by topic
+	starts   map[kafka.TopicPartition]int64 // of the partitions that existed at the start
+	scans    map[kafka.TopicPartition]partitionScan
 }
 
 // follow chooses the first offset of each partition, and then prints records until the command is stopped.
-func (f *subscriber) follow(in input, a catOptions) error {
-	o := f.o
-	f.lines = a.lines
+func (f *subscriber) follow() error {
+	o, a := f.options, &f.a
 	if o.live.registry != nil {
 		o.live.registry.OnOutage = func(err error) { o.Env.Advise("waiting for the %v", err) }
 	}
-	f.topics = map[string]bool{}
+	f.wanted.Wait = nil // the records of an open transaction are printed when it commits
+	f.followed = map[string]bool{}
 	f.starts = map[kafka.TopicPartition]int64{}
 	f.scans = map[kafka.TopicPartition]partitionScan{}
-	start := *cmp.Or(f.newScan(in.targets[0]).wanted.FromOffset, new(int64))
+	start := *cmp.Or(f.wanted.FromOffset, new(int64))
 	fromLatest := start == math.MaxInt64
 	if fromLatest || a.last != nil || a.tail != nil {
 		start = clusterlog.AtEnd
 	}
 	for _, tp := range o.live.selected {
-		f.topics[tp.Topic] = true
+		f.followed[tp.Topic] = true
 		f.starts[tp] = start
 	}
 	if a.tail == nil {
-		f.findStarts(in, a)
-	} else if err := f.printTail(in, a); err != nil || f.lines.full() {
+		f.findStarts()
+	} else if err := f.printTail(); err != nil || f.lines.full() {
 		return err
 	}
-	o.live.Follow(in.targets, a.committed(), f)
+	o.live.Follow(f.targets, a.committed(), f)
 	return nil
 }
 
 // printTail prints the existing records of --tail, so that the partitions are followed from their current ends.
-func (f *subscriber) printTail(in input, a catOptions) error {
-	scanOf := f.o.planScans(in, a, func(t target.Target) partitionScan {
-		s := f.newScan(t)
-		s.wanted.ToOffset = new(t.Source.Info().ReadableEnd(a.committed())) // compaction must not move the end
+func (f *subscriber) printTail() error {
+	scanOf := f.planScans(func(t target.Target) partitionScan {
+		s := f.scanOf(t)
+		s.wanted.ToOffset = new(t.Source.Info().ReadableEnd(f.a.committed())) // compaction must not move the end
 		return s
 	})
-	for _, t := range in.targets {
+	for _, t := range f.targets {
 		s, err := scanOf(t)
-		if err = cmp.Or(err, f.read(s)); err != nil && f.o.ctx.Err() == nil {
+		if err = cmp.Or(err, f.read(s)); err != nil && f.ctx.Err() == nil {
 			f.Fail(t, err)
 		}
-		later := f.newScan(t)
+		later := f.scanOf(t)
 		later.wanted.State = s.wanted.State
 		f.scans[t.TopicPartition()] = later
 	}
@@ -121,13 +118,12 @@ func (f *subscriber) printTail(in input, a catOptions) error {
 }
 
 // findStarts moves the start of each partition to the first record of --last.
-func (f *subscriber) findStarts(in input, a catOptions) {
-	o := f.o
-	scanOf := o.planScans(in, a, f.newScan)
-	o.dropOmitted(target.OpenTransaction) // its records are printed when it commits
-	for _, t := range in.targets {
+func (f *subscriber) findStarts() {
+	scanOf := f.planScans(f.scanOf)
+	f.dropOmitted(target.OpenTransaction)
+	for _, t := range f.targets {
 		s, err := scanOf(t)
-		if err != nil && o.ctx.Err() == nil {
+		if err != nil && f.ctx.Err() == nil {
 			f.Fail(t, err)
 		}
 		if w := s.wanted.Window; w != nil && w.From < w.To {
@@ -139,19 +135,19 @@ func (f *subscriber) findStarts(in input, a catOptions) {
 	}
 }
 
-func (f *subscriber) CaughtUp() { f.caughtUp() }
+func (f *subscriber) CaughtUp() { f.keys.reportSkipped() }
 
 func (f *subscriber) Start(tp kafka.TopicPartition) (int64, bool) {
-	return f.starts[tp], f.topics[tp.Topic] && f.o.wantedNumber(tp.Partition)
+	return f.starts[tp], f.followed[tp.Topic] && f.wantedNumber(tp.Partition)
 }
 
-func (f *subscriber) scanOf(t target.Target, from, to int64) partitionScan {
+func (f *subscriber) scanBetween(t target.Target, from, to int64) partitionScan {
 	s, known := f.scans[t.TopicPartition()]
 	if !known {
-		s = f.newScan(t)
+		s = f.scanOf(t)
 		s.wanted.State = new(inspect.CatState)
 		f.scans[t.TopicPartition()] = s
-		f.o.live.addedPartitions = true
+		f.live.addedPartitions = true
 	}
 	s.target = t
 	s.wanted.FromOffset, s.wanted.ToOffset = &from, &to
@@ -159,17 +155,17 @@ func (f *subscriber) scanOf(t target.Target, from, to int64) partitionScan {
 }
 
 func (f *subscriber) Announce(t target.Target, from, to int64) {
-	s := f.scanOf(t, from, to)
-	s.registry.Expire(f.o.Env.Now())
+	s := f.scanBetween(t, from, to)
+	s.registry.Expire(f.Env.Now())
 	inspect.Announce(t, s.wanted, s.registry)
 }
 
 func (f *subscriber) Read(t target.Target, from, to int64) error {
-	defer f.o.printOmitted()
-	s := f.scanOf(t, from, to)
+	defer f.printOmitted()
+	s := f.scanBetween(t, from, to)
 	err := cmp.Or(f.read(s), f.lines.flush())
-	if f.lines.full() || f.o.Stdout.Err != nil || s.registry.Err() != nil {
-		f.o.live.Cancel()
+	if f.lines.full() || f.Stdout.Err != nil || s.registry.Err() != nil {
+		f.live.Cancel()
 	}
 	if s.wanted.Limit > 0 && s.wanted.State.Records >= s.wanted.Limit {
 		return scan.ErrStop
@@ -178,6 +174,6 @@ func (f *subscriber) Read(t target.Target, from, to int64) error {
 }
 
 func (f *subscriber) Fail(t target.Target, err error) {
-	f.o.live.incomplete = true
-	f.o.printFailure(t, err)
+	f.live.incomplete = true
+	f.printFailure(t, err)
 }

@@ -39,7 +39,7 @@ func setCount(count **int64) func(string) error {
 func (o *options) checkTailFlags(a catOptions) error {
 	switch {
 	case a.newest && (a.last != nil || a.follow):
-		return errors.New("--newest prints one record for each topic: it cannot be combined with --last or --follow")
+		return errors.New("--newest prints one record for each key: it cannot be combined with --last or --follow")
 	case a.tail != nil && (a.last != nil || a.newest || a.limit > 0):
 		return errors.New("--tail selects the records of a whole topic: it cannot be combined with --last, --newest or " +
 			"--limit")
@@ -53,14 +53,14 @@ func (o *options) checkTailFlags(a catOptions) error {
 
 // planScans returns a function that gives the scan of a partition, narrowed to the offsets that --last, --tail or
 // --newest need. If the search for them fails, the scan covers those that were found.
-func (o *options) planScans(in input, a catOptions, newScan func(target.Target) partitionScan,
-) func(target.Target) (partitionScan, error) {
-	if a.last == nil && a.tail == nil && !(a.newest && o.readsCluster()) {
+func (c *catRun) planScans(newScan func(target.Target) partitionScan) scanPlan {
+	a := &c.a
+	if a.last == nil && a.tail == nil && !(a.newest && a.oneKey() && c.readsCluster()) {
 		return func(t target.Target) (partitionScan, error) { return newScan(t), nil }
 	}
 	newTail := func(t target.Target) *inspect.Tail {
 		s := newScan(t)
-		return inspect.NewTail(o.FS, t, s.config, s.wanted, s.registry, *cmp.Or(a.last, a.tail, new(int64(1))))
+		return inspect.NewTail(c.FS, t, s.config, s.wanted, s.registry, *cmp.Or(a.last, a.tail, new(int64(1))))
 	}
 	narrowed := func(t target.Target, tail *inspect.Tail) (s partitionScan, err error) {
 		s = newScan(t)
@@ -70,7 +70,7 @@ func (o *options) planScans(in input, a catOptions, newScan func(target.Target) 
 		}
 		return s, err
 	}
-	if !o.readsCluster() && a.tail == nil {
+	if !c.readsCluster() && a.tail == nil {
 		return func(t target.Target) (partitionScan, error) {
 			tail := newTail(t)
 			inspect.FindLast(tail)
@@ -79,9 +79,9 @@ func (o *options) planScans(in input, a catOptions, newScan func(target.Target) 
 	}
 
 	// The partitions of a cluster are searched together, so that they share their requests.
-	tails := make([]*inspect.Tail, len(in.targets))
+	tails := make([]*inspect.Tail, len(c.targets))
 	byName := map[[2]string]*inspect.Tail{} // by directory and partition name
-	for i, t := range in.targets {
+	for i, t := range c.targets {
 		tails[i] = newTail(t)
 		byName[[2]string{t.Dir, t.Name()}] = tails[i]
 	}
@@ -93,7 +93,7 @@ func (o *options) planScans(in input, a catOptions, newScan func(target.Target) 
 	default:
 		inspect.FindLast(tails...)
 	}
-	for i, t := range in.targets {
+	for i, t := range c.targets {
 		s, _ := narrowed(t, tails[i]) // the returned function reports the error
 		inspect.Announce(t, s.wanted, s.registry)
 	}

@@ -18,6 +18,9 @@ import (
 	"tidemark/test/harness/trial"
 )
 
+// catAll also prints aborted and open transactions, unless a later flag says otherwise.
+const catAll = "cat --isolation read_uncommitted" + mayBePartial
+
 func TestBackwardSearchesAgreeWithForwardOnes(t *testing.T) {
 	_, cluster := brokerWithTopics(t, 4, "orders") // the last partition stays empty
 	client := must.Value(kgo.NewClient(kgo.SeedBrokers(strings.Fields(cluster)[1]), kgo.TransactionalID("t"),
@@ -42,7 +45,7 @@ func TestBackwardSearchesAgreeWithForwardOnes(t *testing.T) {
 
 	for _, flags := range []string{"", "--control", "--isolation read_committed", "--key 17$", "--from 90 --to 500",
 		"--to @1700000002"} {
-		command := "cat --partition 1 " + flags
+		command := catAll + " --partition 1 " + flags
 		all := slices.Collect(strings.Lines(expectLog(t, command+dir, 0)))
 		for _, n := range []int{0, 1, 150, 5000} {
 			for _, source := range []string{dir, cluster} {
@@ -58,20 +61,21 @@ func TestBackwardSearchesAgreeWithForwardOnes(t *testing.T) {
 		checkAbortedMarks(t, source)
 	}
 	for key := range 40 {
-		command := fmt.Sprint("cat --newest --isolation ", isolations[key%2], " --key-equals k", key)
+		command := fmt.Sprint(catAll, " --newest --isolation ", []string{readUncommitted, readCommitted}[key%2],
+			" --key-equals k", key)
 		if got, want := expectLog(t, command+cluster, 0), expectLog(t, command+dir, 0); got != want {
 			t.Errorf("%s: got %s, want %s", command, got, want)
 		}
 	}
 	for _, source := range []string{dir, cluster} {
-		expectLog(t, "cat --last 1 --partition 0 --isolation read_committed --fail-if-partial"+source, 1, "is open")
+		expectLog(t, "cat --last 1 --partition 0 --isolation read_committed --fail-if-partial"+source, 1, "an open transaction")
 	}
 }
 
 func checkLimitsOfTopic(t *testing.T, source string) {
 	for _, flags := range []string{"", "--isolation read_committed", "--key 17$", "--from 90 --to @1700000002"} {
 		lines := func(more ...any) []string {
-			return slices.Collect(strings.Lines(expectLog(t, "cat "+flags+fmt.Sprint(more...)+source, 0)))
+			return slices.Collect(strings.Lines(expectLog(t, catAll+" "+flags+fmt.Sprint(more...)+source, 0)))
 		}
 		all, sorted := lines(), lines(" --sort time")
 		for _, n := range []int{1, 7, 1200} {
@@ -88,17 +92,17 @@ func checkLimitsOfTopic(t *testing.T, source string) {
 
 func checkAbortedMarks(t *testing.T, source string) {
 	for _, flags := range []string{"", "--control", "--last 150", "--tail 200", "--from @1700000003", "--key-equals k7"} {
-		for line := range strings.Lines(expectLog(t, "cat --json "+flags+source, 0)) {
+		for line := range strings.Lines(expectLog(t, catAll+" --json "+flags+source, 0)) {
 			if strings.Contains(line, `"aborted":true`) != strings.Contains(line, "aborts=true") {
 				t.Fatalf("%s%s: wrong mark in %s", flags, source, line)
 			}
 		}
 	}
 	for _, flags := range []string{"--last 1", "--tail 1"} {
-		if got := expectLog(t, "cat --grep true "+flags+source, 0, "is aborted"); !strings.HasSuffix(got, "aborts=true\n") {
-			t.Errorf("%s%s: the text format has changed to %q", flags, source, got)
-		}
+		expectLog(t, catAll+" --grep true "+flags+source, 0, "aborts=true\taborted\n")
 	}
+	expectLog(t, catAll+" --grep true --limit 1 --format hex"+source, 0, "  aborted  key ")
+	expectLog(t, "top --isolation read_uncommitted --grep true"+source, 0, "  aborted\n")
 }
 
 func TestAbortBehindAnOpenTransactionIsMarked(t *testing.T) {
@@ -115,7 +119,7 @@ func TestAbortBehindAnOpenTransactionIsMarked(t *testing.T) {
 			produce() // this waits for the marker
 		}
 	}
-	expectLog(t, "cat"+cluster, 0, "the record at offset 1 is aborted", "from offset 0 on may turn out")
+	expectLog(t, catAll+cluster, 0, "null\taborted\n", "from offset 0 on may turn out")
 }
 
 func TestFollowWithTailAndMaxRecords(t *testing.T) {

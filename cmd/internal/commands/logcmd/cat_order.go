@@ -10,17 +10,15 @@ import (
 
 // lineWriter writes the records of all partitions, and applies --sort and --max-records.
 type lineWriter struct {
-	out     *watchedWriter
-	sorter  *inspect.TimeSorter // nil if lines are written at once
-	left    int64               // the records that --max-records still allows
-	aborted abortedNotes
+	out    *watchedWriter
+	sorter *inspect.Sorter // nil if lines are written at once
+	left   int64           // the records that --max-records still allows
 }
 
-func (o *options) newLineWriter(a catOptions, out *watchedWriter) *lineWriter {
-	w := &lineWriter{out: out, left: cmp.Or(a.maxRecords, math.MaxInt64),
-		aborted: abortedNotes{stderr: o.Env.Stderr, marked: o.marksAborted(a)}}
+func newLineWriter(a catOptions, out *watchedWriter) *lineWriter {
+	w := &lineWriter{out: out, left: cmp.Or(a.maxRecords, math.MaxInt64)}
 	if a.sortsByTime() || a.tail != nil {
-		w.sorter = &inspect.TimeSorter{Limit: min(cmp.Or(a.limit, w.left), w.left), OnAborted: w.aborted.add}
+		w.sorter = inspect.NewTimeSorter(min(cmp.Or(a.limit, w.left), w.left))
 	}
 	return w
 }
@@ -30,15 +28,16 @@ func (w *lineWriter) add(l inspect.Line) error {
 	if w.sorter != nil {
 		return w.sorter.Add(l)
 	}
-	if l.Aborted {
-		w.aborted.add(l.TopicPartition, l.Offset)
-	}
+	return w.write(l)
+}
+
+func (w *lineWriter) write(l inspect.Line) error {
 	_, err := w.out.Write(l.Text)
 	return err
 }
 
-// full reports whether the search can stop. It is false for a nil writer.
-func (w *lineWriter) full() bool { return w != nil && w.sorter == nil && w.left <= 0 }
+// full reports whether the search can stop.
+func (w *lineWriter) full() bool { return w.sorter == nil && w.left <= 0 }
 
 // limit makes a scan stop when the writer is full.
 func (w *lineWriter) limit(o *inspect.CatOptions) {
@@ -48,47 +47,54 @@ func (w *lineWriter) limit(o *inspect.CatOptions) {
 	}
 }
 
-// flush writes the lines so far, and the notes about them. Later lines are not sorted.
+// flush writes the lines so far. Later lines are not sorted.
 func (w *lineWriter) flush() (err error) {
 	if w.sorter != nil {
 		defer w.sorter.Close()
-		err = w.sorter.Finish(w.out)
+		err = w.sorter.Finish(w.write)
 		w.sorter = nil
 	}
-	err = cmp.Or(err, w.out.Flush())
-	w.aborted.print()
-	return err
+	return cmp.Or(err, w.out.Flush())
 }
 
-// printInOrder runs a search, and writes its lines as --newest and --sort require. If the search fails in some
-// partitions, it still writes the lines of the others.
-func (o *options) printInOrder(a catOptions, search func(add func(inspect.Line) error) error) (err error) {
-	defer func() { err = cmp.Or(a.lines.flush(), err) }()
-	if !a.newest {
-		return search(a.lines.add)
-	}
-	var newest inspect.Newest
-	err = search(newest.Add)
-	for _, l := range newest.Lines() {
-		o.describeNewest(a, l, err == nil && !o.clusterIncomplete())
-		if err := a.lines.add(l); err != nil {
-			return err
+// printNewest runs the search of --newest. If that fails in some partitions, it still writes the lines of the others.
+func (c *catRun) printNewest() error {
+	newest := inspect.NewNewest()
+	defer newest.Close()
+	var withoutKey, tombstones int64
+	err := c.search(func(l inspect.Line) error {
+		if l.Key == nil && !c.a.oneKey() {
+			withoutKey++
+			return nil
 		}
+		return newest.Add(l)
+	})
+	complete := err == nil && !c.clusterIncomplete()
+	printErr := newest.Finish(func(l inspect.Line) error {
+		if c.a.oneKey() {
+			c.describeNewest(l, complete)
+		} else if l.Tombstone {
+			tombstones++
+		}
+		return c.lines.add(l)
+	})
+	if withoutKey > 0 {
+		fmt.Fprintf(c.Env.Stderr, "note: --newest skips %s without a key\n", numFmt.Count(withoutKey, "record"))
 	}
-	return err
+	if tombstones > 0 {
+		fmt.Fprintf(c.Env.Stderr, "note: the result includes %s, whose null value marks a key as deleted\n",
+			numFmt.Count(tombstones, "tombstone"))
+	}
+	return cmp.Or(printErr, err)
 }
 
 // describeNewest says why the newest record may not be the current value of its key.
-func (o *options) describeNewest(a catOptions, l inspect.Line, complete bool) {
+func (c *catRun) describeNewest(l inspect.Line, complete bool) {
 	at := fmt.Sprintf("%s-%d: offset %d", l.Topic, l.Partition, l.Offset)
 	if !complete {
-		fmt.Fprintf(o.Env.Stderr, "warning: %s may not be the newest record, because the search is incomplete\n", at)
+		fmt.Fprintf(c.Env.Stderr, "warning: %s may not be the newest record, because the search is incomplete\n", at)
 	}
 	if l.Tombstone {
-		fmt.Fprintf(o.Env.Stderr, "note: %s is a tombstone, which marks the key as deleted\n", at)
-	}
-	if l.Transactional && !l.Aborted && !a.committed() {
-		fmt.Fprintf(o.Env.Stderr, "note: %s is part of a transaction, which may be open or aborted; for the newest "+
-			"committed record, pass --isolation read_committed\n", at)
+		fmt.Fprintf(c.Env.Stderr, "note: %s is a tombstone, which marks the key as deleted\n", at)
 	}
 }

@@ -21,7 +21,7 @@ import (
 )
 
 func (o *options) checkFormat(a catOptions) error {
-	if a.format == "raw" && (o.JSON || a.headers || a.control) {
+	if a.format == "raw" && (o.JSON || a.showHeaders || a.control) {
 		return errors.New("--format raw prints only values: it cannot be combined with --json, --headers or --control")
 	}
 	return nil
@@ -35,13 +35,14 @@ func (o *options) recordOutput(a catOptions) io.Writer {
 	return o.Stdout
 }
 
-func (o *options) recordFormat(a catOptions, in input, t target.Target) inspect.Format {
-	p := recordPrinter{target: t, zone: in.zone, headers: a.headers, marksAborted: a.lines.aborted.marked}
-	if len(in.targets) > 1 || o.live.incomplete || o.live.addedPartitions {
+func (c *catRun) recordFormat(t target.Target) inspect.Format {
+	a := &c.a
+	p := recordPrinter{target: t, zone: c.zone, headers: a.showHeaders}
+	if len(c.targets) > 1 || c.live.incomplete || c.live.addedPartitions {
 		p.prefix = printable.Line(t.Name()) + "\t"
 	}
 	switch {
-	case a.format == "json" || o.JSON:
+	case c.JSON:
 		return p.json
 	case a.format == "hex":
 		return p.hex
@@ -64,10 +65,10 @@ func (w *watchedWriter) Write(p []byte) (int, error) {
 
 // recordPrinter has an [inspect.Format] for each value of --format.
 type recordPrinter struct {
-	target                target.Target
-	prefix                string
-	zone                  *time.Location
-	headers, marksAborted bool
+	target  target.Target
+	prefix  string
+	zone    *time.Location
+	headers bool
 }
 
 func (p recordPrinter) json(out []byte, r *inspect.DecodedRecord) ([]byte, error) {
@@ -83,8 +84,12 @@ func (recordPrinter) raw(out []byte, r *inspect.DecodedRecord) ([]byte, error) {
 }
 
 func (p recordPrinter) hex(out []byte, r *inspect.DecodedRecord) ([]byte, error) {
-	out = fmt.Appendf(out, "%soffset %d  %s  key %s\n%svalue %s\n%s", p.prefix, r.Offset,
-		human.FormatTime(r.Timestamp, p.zone), sizeText(r.Key), hex.Dump(r.Key), sizeText(r.Value), hex.Dump(r.Value))
+	out = fmt.Appendf(out, "%soffset %d  %s  ", p.prefix, r.Offset, human.FormatTime(r.Timestamp, p.zone))
+	if r.Aborted {
+		out = append(out, "aborted  "...)
+	}
+	out = fmt.Appendf(out, "key %s\n%svalue %s\n%s", sizeText(r.Key), hex.Dump(r.Key), sizeText(r.Value),
+		hex.Dump(r.Value))
 	if p.headers {
 		for _, h := range r.Headers {
 			out = fmt.Appendf(out, "header %s %s\n%s", headerText(h.Key), sizeText(h.Value), hex.Dump(h.Value))
@@ -102,7 +107,7 @@ func (p recordPrinter) text(out []byte, r *inspect.DecodedRecord) ([]byte, error
 	if p.headers {
 		out = appendHeaders(append(out, '\t'), r.Headers)
 	}
-	if r.Aborted && p.marksAborted {
+	if r.Aborted {
 		out = append(out, "\taborted"...)
 	}
 	if r.Control != "" {

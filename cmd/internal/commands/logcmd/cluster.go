@@ -21,7 +21,6 @@ type clusterConnection struct {
 	selected        []kafka.TopicPartition // including those that cannot be opened
 	incomplete      bool                   // a selected topic, partition or batch cannot be read
 	addedPartitions bool                   // --follow has found partitions that did not exist at the start
-	isolationLevel  string                 // in --command-config
 
 	registry *registryclient.Client // may also be set for directories
 }
@@ -48,12 +47,10 @@ func (o *options) clusterTargets() ([]target.Target, error) {
 	if err != nil {
 		return nil, err
 	}
-	o.live.isolationLevel = settings["isolation.level"]
 	if o.live.Cluster, err = clusterlog.Connect(o.ctx, o.Env, settings); err != nil {
 		return nil, fmt.Errorf("--bootstrap-server %s: %w", o.cluster.Bootstrap, err)
 	}
 	o.live.MaxLateness = o.cluster.maxLateness
-	o.live.TrustAppendTime = !o.omitted.fail
 	if o.live.selected, err = o.selectInCluster(); err != nil {
 		return nil, err
 	}
@@ -130,7 +127,7 @@ func (o *options) openInCluster(selected []kafka.TopicPartition) (targets []targ
 	return targets
 }
 
-// omitUnreadable reports an omission that makes the command fail in the end, even without --fail-if-partial.
+// omitUnreadable reports an omission that makes the command fail in the end, even with --fail-if-partial=false.
 func (o *options) omitUnreadable(x target.Omission) {
 	o.live.incomplete = true
 	o.omit(x)

@@ -12,14 +12,9 @@ import (
 	"tidemark/internal/offline/inspect"
 )
 
-const latenessHelp = `Kafka cannot look up the end of a time range, because a late record can be anywhere. The
-command therefore reads to the end of the log. With --max-lateness, it stops at the first
-record that is this much later than --to, and reports the result as partial. For LogAppendTime,
-the default is one minute, except with --fail-if-partial. The flag has no effect on directories
-and Tidemark brokers.`
-
 func (o *options) addLatenessFlag(c *cobra.Command) {
-	c.Flags().Func("max-lateness", "on Kafka, assume that timestamps are out of order by at most this `DURATION`",
+	c.Flags().Func("max-lateness",
+		"on Kafka, stop at a record that is this `DURATION` later than --to; the result is then partial",
 		func(text string) error {
 			lateness, err := time.ParseDuration(text)
 			if err != nil || lateness < 0 {
@@ -29,11 +24,10 @@ func (o *options) addLatenessFlag(c *cobra.Command) {
 			return nil
 		})
 	cmdflags.NoFiles(c, "max-lateness")
-	c.Long += "\n\n" + latenessHelp
 }
 
 // announceCost tells the user if a search of a cluster may read much more than it returns.
-func (o *options) announceCost(in input, a catOptions, wanted inspect.CatOptions) {
+func (o *options) announceCost(in input, wanted inspect.CatOptions) {
 	if !o.readsCluster() {
 		return
 	}
@@ -44,7 +38,7 @@ func (o *options) announceCost(in input, a catOptions, wanted inspect.CatOptions
 	if o.cluster.maxLateness != nil && wanted.ToTime == nil {
 		o.WarnOfInput("--max-lateness has no effect without a time in --to")
 	}
-	if wanted.Keys == nil && wanted.Grep == nil && wanted.ToTime == nil {
+	if wanted.Empty() && wanted.ToTime == nil {
 		return
 	}
 	advice := "to read less, narrow it with --from or --partition"
@@ -52,11 +46,7 @@ func (o *options) announceCost(in input, a catOptions, wanted inspect.CatOptions
 		advice = "to stop soon after --to, pass --max-lateness, such as --max-lateness 1h"
 	}
 	o.live.OnLargeScan = func(bytes int64) {
-		size := "roughly " + human.FormatBytes(bytes)
-		if a.newest || a.last != nil || a.tail != nil { // the estimate covers only the current window
-			size += " or more"
-		}
-		fmt.Fprintf(o.Env.Stderr, "note: the brokers cannot apply this filter, so the scan may transfer %s; %s\n",
-			size, advice)
+		fmt.Fprintf(o.Env.Stderr, "note: the brokers cannot apply this filter, so the scan may transfer roughly %s or "+
+			"more; %s\n", human.FormatBytes(bytes), advice)
 	}
 }

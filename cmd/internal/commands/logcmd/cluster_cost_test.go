@@ -31,10 +31,9 @@ func TestStopAtTheMaximumLatenessIsPartial(t *testing.T) {
 	for _, command := range []string{"cat", "cat --last 1", "top", "histogram --by hour", "export -o " + t.TempDir()} {
 		expectOmitted(t, "max-lateness", "from offset 2 on", command+flags+"CreateTime --max-lateness 1h")
 	}
-	expectLog(t, "histogram --by hour --json"+flags+"CreateTime --max-lateness 1h", 0,
+	expectLog(t, "histogram --by hour --json"+flags+"CreateTime --max-lateness 1h", 1,
 		`"omitted":[{"kind":"max-lateness"`)
 	expectComplete(t, "cat"+flags+"CreateTime --max-lateness 4h")
-	expectLog(t, "cat"+flags+"LogAppendTime", 0, "note: LogAppendTime-0: the search stops early")
 	expectComplete(t, "cat"+flags+"LogAppendTime")
 }
 

@@ -13,11 +13,8 @@ import (
 
 // clusterHelp is part of the help of each command that calls addClusterFlags.
 const clusterHelp = `With --bootstrap-server instead of DIR, the command reads a running Tidemark or Kafka cluster,
-up to the high watermarks at its start. If compaction may have replaced records meanwhile, it
-also reads the newer ones. It needs Read permission on the topics. It joins no group, commits
-no offsets and creates no topic. If a topic does not exist, or a partition is offline,
-forbidden or corrupt, it reports that, reads the others, and exits with 2.
-Without DIR, the address can also come from bootstrap.servers in the client settings.`
+up to the high watermarks at its start. It needs Read permission on the topics, and joins no
+group. If a topic or partition cannot be read, it reads the others and exits with 2.`
 
 // clusterFlags select a running cluster instead of directories and buckets.
 type clusterFlags struct {

@@ -125,7 +125,9 @@ func (o *options) cut(ctx context.Context, args []string, f cutFlags) error {
 	}
 	err = o.rescue(args, f.apply, "no record matches", func(r rescue.Options) (*rescue.Summary, error) {
 		in.zone = r.Zone
-		o.checkCutOffsets(in, strings.Join(f.offsets, ","), which.Offsets)
+		if err := o.checkCutOffsets(in, strings.Join(f.offsets, ","), which.Offsets); err != nil {
+			return nil, err
+		}
 		return rescue.Cut(ctx, in.targets, r, which)
 	})
 	if failure := which.Schemas.Err(); failure != nil {
@@ -137,11 +139,14 @@ func (o *options) cut(ctx context.Context, args []string, f cutFlags) error {
 // groupedNumber matches a number with thousands separators, unless it could be a list of three-digit offsets.
 var groupedNumber = cli.LazyRegexp(`(^|-)[1-9]\d?(,\d{3})+($|-)|,0\d\d`)
 
-func (o *options) checkCutOffsets(in input, text string, ranges [][2]int64) {
+func (o *options) checkCutOffsets(in input, text string, ranges [][2]int64) error {
 	if groupedNumber().MatchString(text) {
 		o.WarnOfInput("--offset " + text + " is read as a list; if the commas separate thousands, leave them out")
 	}
 	for _, r := range ranges {
-		o.checkOffset(in, "--offset", r[1], "look up its offset with log find --time")
+		if err := o.checkOffset(in, "--offset", r[1], "look up its offset with log find --time"); err != nil {
+			return err
+		}
 	}
+	return nil
 }

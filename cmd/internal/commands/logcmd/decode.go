@@ -19,7 +19,7 @@ import (
 
 const schemasDir = schemas.Topic + "-0"
 
-// decodeFlags are shared by cat, export and cut.
+// decodeFlags are shared by the selection and cut.
 type decodeFlags struct {
 	decode  bool
 	schemas string

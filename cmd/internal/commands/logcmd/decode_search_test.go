@@ -39,7 +39,7 @@ func TestUndecodedRecordsAreOmitted(t *testing.T) {
 		const grep = ` --grep "total":250`
 		registry.requests.Store(0)
 		out, errs, status := callLog(t, cat+"t"+grep)
-		if status != 0 || strings.Count(out, "\n") != 300 || strings.Contains(errs, "the key") ||
+		if status != 1 || strings.Count(out, "\n") != 300 || strings.Contains(errs, "the key") ||
 			!strings.Contains(errs, "the value at offset 300") || registry.requests.Load() > 30 {
 			t.Errorf("%s: status %d after %d requests\n%s", source, status, registry.requests.Load(), errs)
 		}

@@ -130,5 +130,5 @@ func TestExportParquet(t *testing.T) {
 	expectLog(t, export+"--decode "+dir+"/mixed-0", 0, "1 key or value not decoded")
 	expectLog(t, "export --decode -o "+out+" "+dir, 2, "need --format parquet")
 	corruptText(t, writeRecords(t, dir+"/bad-0", record.BuilderOptions{}, 5, numberedRecords(20)), "value 7")
-	expectLog(t, export+dir+"/bad-0", 0, "15 records", "warning:")
+	expectLog(t, export+dir+"/bad-0", 1, "15 records", "warning:")
 }

@@ -96,7 +96,9 @@ func (o *options) diff(args []string, a diffOptions) error {
 		_, err = fmt.Fprintf(o.Env.Stdout, "%s: %s\n", t.Name(), diffText(c, in.zone))
 		return err
 	})
-	o.explainEmptyRange(in, catOptions{from: a.from, to: a.to}, empty)
+	if a.from+a.to != "" {
+		o.noteExtents(in, empty)
+	}
 	return cmp.Or(err, status)
 }
 

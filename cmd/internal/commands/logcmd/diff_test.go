@@ -75,7 +75,7 @@ func TestDiffOfDirectories(t *testing.T) {
 func TestDiffReadsAllOfKafkasRecords(t *testing.T) {
 	for _, c := range golden.Cases(t, "01-empty", "06-transactions", "07", "08", "11-legacy", "12-huge") {
 		dir := c.CopyDir(t, golden.Dir0)
-		records := int64(strings.Count(expectLog(t, "cat --json --control "+dir, 0), "\n"))
+		records := int64(strings.Count(expectLog(t, catAll+" --json --control "+dir, 0), "\n"))
 		expectLog(t, "diff "+dir+" "+dir, 0, "same", ", "+numFmt.Count(records, "record"))
 	}
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tidemark/cmd/internal/cli/cmdflags"
 	"tidemark/cmd/internal/commands/rescuerun"
 	"tidemark/internal/human"
 	"tidemark/internal/offline/export"
@@ -18,83 +17,67 @@ import (
 	"tidemark/internal/storage/format/layout"
 )
 
-const exportHelp = `Export copies a range of each partition into a new partition directory. It copies entire
-batches unchanged, with their offsets, and writes indexes, a producer snapshot, leader epochs
-and the topic id for them. Kafka's and Tidemark's tools can read the result, and a broker can
-serve it.
+const exportHelp = `Export writes the selected records of each partition to OUT. It never overwrites anything, and
+a result has the suffix .part until it is complete.
 
-Use --from and --to to select records as in "tidemark log cat". The export is contiguous: it
-runs from the batch with the first selected record to the batch with the last. For a time
-range, the command reports how many records from outside the range are therefore included.
+With --format parquet, it writes one file TOPIC-PARTITION.parquet per partition, with exactly
+the selected records. The columns are topic, partition, offset, timestamp, key, value, headers
+and timestamp_ms, which also preserves timestamps that are not valid dates. --decode adds
+key_json and value_json, and --isolation read_uncommitted adds aborted.
 
-A partition without records in the range is skipped. The command fails if all are.
-
-Batches with an invalid checksum are skipped and counted. An existing directory is never
-overwritten. A new directory has the suffix .part until it is complete. The export fails if
-OUT is a log directory whose checkpoint would make a broker drop exported records.
-
-With --format parquet, it writes one file TOPIC-PARTITION.parquet per partition instead, with
-exactly the selected records. The columns are topic, partition, offset, timestamp, key, value,
-headers and timestamp_ms, which also preserves timestamps that are not valid dates. The
-flags --decode and --isolation work as in "tidemark log cat", and --decode adds the columns
-key_json and value_json.
-
-` + metadataHelp + `
+With --format log, it writes a partition directory that Kafka's and Tidemark's tools can read,
+and that a broker can serve. It copies whole batches with their offsets and transaction markers,
+from the batch with the first record of the range to the batch with the last, so it takes no
+filters. For a time range, it reports how many other records are therefore included. It skips a
+partition without records in the range, and fails if all are empty.
 
 With --json, it prints one object of type "export" or "parquet" per partition.`
 
-const exportExample = `  tidemark log export --from "time:2026-11-30 08:00" --to "time:2026-11-30 09:00" ` +
+const exportExample = `  tidemark log export --from "2026-11-30 08:00" --to "2026-11-30 09:00" ` +
 	`-o /tmp/hour /var/lib/kafka/orders-0
   tidemark log export --from 4000 --to 5000 -o /tmp/part /backup/orders-0
-  tidemark log export --format parquet --decode --topic orders -o /tmp/orders /var/lib/kafka
+  tidemark log export --format parquet --decode --topic orders --header version=1.42 -o /tmp/orders /var/lib/kafka
   tidemark log export --bootstrap-server kafka1:9092 --topic orders --from yesterday -o /tmp/orders`
 
 var exportFormats = []string{"log", "parquet"}
 
 func exportCommand(o *options) *cobra.Command {
-	var a catOptions
-	var out string
+	var flags selectionFlags
+	var out, format string
 	c := &cobra.Command{
-		Use: "export -o OUT DIR...", Short: "Export a range of records to a partition directory or a Parquet file",
+		Use: "export -o OUT DIR...", Short: "Export the selected records to a partition directory or a Parquet file",
 		Long: exportHelp, Example: exportExample,
-		RunE: func(_ *cobra.Command, args []string) error { return o.export(args, a, out) },
+		RunE: func(_ *cobra.Command, args []string) error { return o.export(args, flags, format, out) },
 	}
-	c.Flags().StringVar(&a.from, "from", "", "first OFFSET or TIME")
-	c.Flags().StringVar(&a.to, "to", "", "OFFSET or TIME to stop before")
-	cmdflags.NoFiles(c, "from", "to")
 	c.Flags().StringVarP(&out, "output", "o", "", "directory to write the exported partitions to")
-	c.Flags().StringVar(&a.format, "format", exportFormats[0], strings.Join(exportFormats, " or "))
-	c.Flags().StringVar(&a.isolation, "isolation", isolations[0], strings.Join(isolations, " or "))
-	a.addTo(c)
-	a.addExplainFlag(c)
-	o.addClusterFlags(c)
+	c.Flags().StringVar(&format, "format", exportFormats[0], strings.Join(exportFormats, " or "))
+	o.addSelectionFlags(c, &flags)
 	_ = c.RegisterFlagCompletionFunc("format", cobra.FixedCompletions(exportFormats, cobra.ShellCompDirectiveNoFileComp))
-	_ = c.RegisterFlagCompletionFunc("isolation", cobra.FixedCompletions(isolations, cobra.ShellCompDirectiveNoFileComp))
 	return c
 }
 
-func (o *options) export(args []string, a catOptions, out string) error {
+func (o *options) export(args []string, flags selectionFlags, format, out string) error {
 	secretfile.RestrictNewFiles()
 	switch {
 	case out == "":
 		return errors.New("specify the output directory with -o")
-	case !slices.Contains(exportFormats, a.format) || !slices.Contains(isolations, a.isolation):
-		return fmt.Errorf("--format must be %s, and --isolation must be %s",
-			strings.Join(exportFormats, " or "), strings.Join(isolations, " or "))
-	case a.format == "log" && (a.wanted() || a.isolation != isolations[0]):
-		return errors.New("--decode, --schemas and --isolation need --format parquet: --format log copies batches unchanged")
+	case !slices.Contains(exportFormats, format):
+		return fmt.Errorf("--format must be %s", strings.Join(exportFormats, " or "))
+	case format == "log" && (flags.filtersContent() || flags.wanted() || flags.isolationGiven && flags.committed()):
+		return errors.New("filters, --decode and --isolation need --format parquet, because --format log copies whole " +
+			"batches unchanged; tidemark log replay writes selected records to a topic")
 	}
-	in, err := o.openRecords(args)
+	selected, err := o.openSelection(args, flags)
 	if err != nil {
 		return err
 	}
 	write := o.exportLog
-	if a.format == "parquet" {
+	if format == "parquet" {
 		write = o.exportParquet
 	}
 	var empty []target.Target
 	var skipped []string
-	err = o.scanEach("export", args, in, a, func(s partitionScan) error {
+	err = selected.each("export", selected.targets, func(s partitionScan) error {
 		if name := s.target.Name(); name != filepath.Base(name) { // the name may come from a broker
 			return fmt.Errorf("%q is not a valid topic name", s.target.Topic)
 		}
@@ -103,18 +86,18 @@ func (o *options) export(args []string, a catOptions, out string) error {
 		if isEmptyRange || err == nil && !found {
 			empty = append(empty, s.target)
 		}
-		if isEmptyRange && len(in.targets) > 1 {
+		if isEmptyRange && len(selected.targets) > 1 {
 			skipped = append(skipped, s.target.Name())
 			return nil
 		}
 		return err
 	})
-	o.explainEmptyRange(in, a, empty)
+	selected.explainEmptyRange(empty)
 	if len(skipped) == 0 {
 		return err
 	}
 	fmt.Fprintf(o.Env.Stderr, "note: there is nothing to export in %s\n", human.List(skipped))
-	if len(skipped) == len(in.targets) {
+	if len(skipped) == len(selected.targets) {
 		return export.ErrEmptyRange
 	}
 	return err

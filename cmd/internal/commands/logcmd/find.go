@@ -28,7 +28,7 @@ standard error. These formats are accepted:
   2026-11-30T12:00:00Z, "2026-11-30 12:00 +0100", "14:00 UTC", the output of date
   "30.11.2026 12:00", "30/Nov/2026:12:00:00 +0100", and other unambiguous dates
   now, "2h ago", -2h, now-2h, PT2H
-  1796040000000 (milliseconds since 1970), @1796040000 (seconds)
+  1796040000000 or 1796040000 (since 1970; the size shows the unit), ms:1796040000
   earliest, latest    the first and the last record
   max                 the first record with the largest timestamp; if that was deleted,
                       find says so and searches the remaining records
@@ -97,6 +97,10 @@ func (o *options) query(at, offset string, zone *time.Location) (q inspect.Query
 		return q, errors.New("pass either --time or --offset")
 	case word == inspect.Earliest, word == inspect.Latest:
 		q.Edge = word
+	case at == "-2": // as in ListOffsets
+		q.Edge = inspect.Earliest
+	case at == "-1":
+		q.Edge = inspect.Latest
 	case offset != "":
 		n, err := strconv.ParseInt(offset, 10, 64)
 		if err != nil || n < 0 {
@@ -121,7 +125,9 @@ func (o *options) find(args []string, q inspect.Query, explain bool) error {
 		return err
 	}
 	if q.Offset != nil {
-		o.checkOffset(in, "--offset", *q.Offset, "pass --time")
+		if err := o.checkOffset(in, "--offset", *q.Offset, "pass --time"); err != nil {
+			return err
+		}
 		o.needOffsets(q.Offset, new(*q.Offset+1))
 	}
 	o.noteDeletedStart(in, inspect.Range{FromTime: q.Time})

@@ -87,8 +87,8 @@ func TestTimeIndexGapsAreExplained(t *testing.T) {
 			if err := os.RemoveAll(filepath.Join(dir, layout.MetadataDir)); err != nil {
 				t.Fatal(err)
 			}
-			expect(find, "Kafka has no timestamp summaries", true)
-			expect("stats --topic t", "Kafka's timestamp lookups scan about 7", true)
+			expect(find+mayBePartial, "Kafka has no timestamp summaries", true)
+			expect("stats --topic t"+mayBePartial, "Kafka's timestamp lookups scan about 7", true)
 		})
 	}
 }

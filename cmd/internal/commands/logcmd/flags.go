@@ -26,10 +26,11 @@ func (o *options) bounds(from, to string, in input) (r inspect.Range, err error)
 
 func backwards(from, to *int64) bool { return from != nil && to != nil && *from > *to }
 
-// bound reads an offset or a time. A plain number is an offset, unless "time:" precedes it.
+// bound reads an offset or a time. A plain number is an offset, unless it can only be a time.
 func (o *options) bound(flag, text string, in input) (offset, ms *int64, err error) {
 	at := strings.TrimPrefix(text, "time:")
-	n, notNumber := strconv.ParseInt(text, 10, 64)
+	digits, isOffset := strings.CutPrefix(strings.TrimSpace(text), "offset:")
+	n, notNumber := strconv.ParseInt(digits, 10, 64)
 	switch {
 	case text == "":
 		return nil, nil, nil
@@ -37,11 +38,14 @@ func (o *options) bound(flag, text string, in input) (offset, ms *int64, err err
 		return new(int64(0)), nil, nil
 	case strings.EqualFold(at, inspect.Latest):
 		return new(int64(math.MaxInt64)), nil, nil
-	case notNumber == nil && n < 0:
+	case notNumber == nil && n < 0, notNumber != nil && isOffset:
 		return nil, nil, fmt.Errorf("%s %s: must be an offset, a time, earliest or latest", flag, text)
-	case notNumber == nil:
-		o.checkOffset(in, flag, n, "pass "+flag)
+	case isOffset:
 		return &n, nil, nil
+	case notNumber == nil:
+		if isTime, err := o.offsetOrTime(in, flag, n); !isTime {
+			return &n, nil, err
+		}
 	}
 	if n, err = o.ParseTime(at, in.zone); err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", flag, err)

@@ -16,7 +16,7 @@ import (
 func TestLogCommandsGolden(t *testing.T) {
 	commands := [][]string{
 		{"ls", "--segments"}, {"ls", "--scan"}, {"find", "--time", "0", "--explain"}, {"find", "--time", "max"},
-		{"find", "--offset", "3", "--explain"}, {"cat", "--control"},
+		{"find", "--offset", "3", "--explain"}, {"cat", "--control", "--isolation", "read_uncommitted"},
 		{"cat", "--isolation", "read_committed", "--limit", "2"},
 		{"cat", "--format", "hex", "--limit", "2"}, {"stats", "--segments"}, {"txns"}, {"cache", "--files"},
 		{"histogram"},
@@ -28,7 +28,7 @@ func TestLogCommandsGolden(t *testing.T) {
 			}
 			dir := c.TreePath(t, tree)
 			for _, command := range commands {
-				args := append(append([]string{"log"}, command...), "--zone", "UTC", dir)
+				args := append(append([]string{"log"}, command...), "--zone", "UTC", "--fail-if-partial=false", dir)
 				if !strings.HasPrefix(c.Name, "10-crash") {
 					if out, errs, status := call(t, args...); status != 0 || out == "" && command[0] == "ls" {
 						t.Errorf("%s: %q: status %d\n%s", c.Name, command, status, errs)

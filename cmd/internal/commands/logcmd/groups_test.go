@@ -64,7 +64,7 @@ func TestGroupsWithMissingAndCorruptParts(t *testing.T) {
 	expect("groups", "t-b-0", 0, 3, "g-admin")
 	expect("groups --group typo", "", 2, 0, "no committed offset matches")
 	remove("t-a-0")
-	expect("groups --group g-tx", "", 0, 2, "unknown")
+	expect("groups --group g-tx", "", 1, 2, "unknown")
 
 	name := filepath.Join(dir, "__consumer_offsets-0", "00000000000000000000.log")
 	data, err := os.ReadFile(name)
@@ -91,7 +91,7 @@ func TestGroupInRemoteStorageHasLostNothing(t *testing.T) {
 	err = kadm.NewClient(s.dial(b.Addresses()[0])).CommitAllOffsets(t.Context(), "g", offsets)
 	s.must(errors.Join(err, b.Stop(t.Context())))
 
-	if out, errs, status := callLog(t, "groups --json", g.Dir); status != 0 || !strings.Contains(out, `"remote"`) {
+	if out, errs, status := callLog(t, "groups --json", g.Dir); status != 1 || !strings.Contains(out, `"remote"`) {
 		t.Errorf("without the store: status %d\n%s%s", status, out, errs)
 	}
 	got := objectsOf[inspect.GroupPosition](t, source{g.Dir, g.Config}, "groups")

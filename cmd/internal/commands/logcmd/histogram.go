@@ -1,7 +1,7 @@
 package logcmd
 
 import (
-	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -10,9 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tidemark/cmd/internal/cli"
-	"tidemark/cmd/internal/output/console"
 	"tidemark/internal/observe/timeline"
-	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/format/layout"
 )
@@ -21,22 +19,22 @@ const histogramHelp = `Histogram prints how much was written to each topic per m
 the "Time" page of the web UI. It reads the indexes, and up to 64 MiB of a topic's logs where the
 indexes are too coarse for the bars, so it is fast even for a large log.
 
-The bars count offsets, which include transaction markers and records removed by compaction.
-Each bar is accurate to about one index interval at either edge, and shows the range of
-possible counts. A late record is counted with the newer records around it, and never before
-its own timestamp. With --exact, histogram reads the records and counts each at its own
-timestamp, so a bar matches what "tidemark log cat" prints for the same time range. The
-bounds --from and --to are extended to full bars. A client cannot read the indexes of a running
-cluster, so --bootstrap-server implies --exact; limit a large topic with --from.
+These bars count offsets, which include transaction markers, aborted records and records
+removed by compaction. Each bar shows the range of possible counts, and --from and --to are
+extended to full bars. A late record is counted with the newer records around it.
 
-The partitions of a topic are added up; select one with --partition. A second copy of a
-partition, or a partition directory that is not in use, gets its own histogram.
+With --exact, a filter or --bootstrap-server, histogram reads the selected records and counts
+each at its own timestamp, so the bars add up to what "tidemark log cat" prints.
 
-With --json, it prints one object of type "histogram" per topic.`
+With --lateness, it prints percentiles of how far the selected records are behind the largest
+earlier timestamp in their partitions. They are at most 1% too high.
+
+With --json, it prints one object of type "histogram" or "lateness" per topic.`
 
 const histogramExample = `  tidemark log histogram --topic orders /var/lib/kafka
   tidemark log histogram --by minute --from 'today 14:00' --to 'today 15:00' /var/lib/kafka/orders-0
   tidemark log histogram --from yesterday --topic orders --bootstrap-server kafka1:9092
+  tidemark log histogram --lateness --from yesterday --topic orders --bootstrap-server kafka1:9092
   tidemark log histogram --by hour --exact --json /var/lib/kafka/orders-0 | jq '.bars[].offsets.about'`
 
 const (
@@ -45,10 +43,10 @@ const (
 	barWidth    = 30 // characters
 )
 
-// histogramQuery holds the flags. Times are in ms, and -1 if they are not given.
-type histogramQuery struct {
-	from, to, step int64
-	exact          bool
+type histogramFlags struct {
+	selectionFlags
+	by              string
+	exact, lateness bool
 }
 
 // histogram is the result for one topic.
@@ -64,38 +62,20 @@ type histogram struct {
 }
 
 func histogramCommand(o *options) *cobra.Command {
-	var from, to, by string
-	var q histogramQuery
+	var flags histogramFlags
 	c := &cobra.Command{
-		Use: "histogram DIR...", Short: "Show records and bytes per minute, hour or day",
+		Use: "histogram DIR...", Short: "Show records and bytes per minute, hour or day, or how late records are",
 		Long: histogramHelp, Example: histogramExample,
-		RunE: func(c *cobra.Command, args []string) error {
-			in, err := o.openTargets(args)
-			if err != nil {
-				return err
-			}
-			if q.step, err = parseStep(by); err != nil {
-				return err
-			}
-			if q.from, q.to, err = o.timeRange(from, to, in.zone); err != nil {
-				return err
-			}
-			if from != "" {
-				o.noteDeletedStart(in, inspect.Range{FromTime: &q.from})
-			}
-			q.exact = q.exact || o.readsCluster()
-			return o.histograms(c.Context(), in, q)
-		},
+		RunE: func(_ *cobra.Command, args []string) error { return o.histograms(args, flags) },
 	}
 	f := c.Flags()
-	f.StringVar(&by, "by", "",
+	f.StringVar(&flags.by, "by", "",
 		"`LENGTH` of a bar: second, minute, hour, day, or a duration such as 15m (default: automatic)")
-	f.StringVar(&from, "from", "", "`TIME` in the first bar (default: the oldest record)")
-	f.StringVar(&to, "to", "", "`TIME` at which to stop (default: the newest record that is not in the future)")
-	f.BoolVar(&q.exact, "exact", false, "read the records instead of the indexes")
+	f.BoolVar(&flags.exact, "exact", false, "read the records instead of the indexes")
+	f.BoolVar(&flags.lateness, "lateness", false, "show percentiles of how far timestamps are out of order")
 	_ = c.RegisterFlagCompletionFunc("by", cobra.FixedCompletions([]string{"second", "minute", "hour", "day"},
 		cobra.ShellCompDirectiveNoFileComp))
-	o.addClusterFlags(c)
+	o.addSelectionFlags(c, &flags.selectionFlags)
 	return c
 }
 
@@ -114,24 +94,6 @@ func parseStep(text string) (int64, error) {
 		return d.Milliseconds(), nil
 	}
 	return 0, fmt.Errorf("--by %s: specify second, minute, hour, day, or a length such as 15m or 7d", text)
-}
-
-func (o *options) timeRange(fromText, toText string, zone *time.Location) (from, to int64, err error) {
-	ends := [2]int64{-1, -1}
-	for i, text := range []string{fromText, toText} {
-		if text == "" {
-			continue
-		}
-		ms, err := o.ParseTime(strings.TrimPrefix(text, "time:"), zone)
-		if err != nil {
-			return 0, 0, err
-		}
-		ends[i] = timeline.ClampTimestamp(ms)
-	}
-	if ends[1] >= 0 && ends[0] >= ends[1] {
-		return 0, 0, fmt.Errorf("--from %s is not before --to %s: the range is empty", fromText, toText)
-	}
-	return ends[0], ends[1], nil
 }
 
 // byTopic groups partition directories by topic. A duplicate or unused directory gets a group of its own.
@@ -153,24 +115,39 @@ func byTopic(targets []target.Target) (groups [][]target.Target) {
 	return groups
 }
 
-func (o *options) histograms(ctx context.Context, in input, q histogramQuery) (status error) {
-	bar := console.NoProgress()
-	if q.exact {
-		bar = o.startProgress("histogram", in.targets)
+func (o *options) histograms(args []string, flags histogramFlags) (status error) {
+	step, err := parseStep(flags.by)
+	if err != nil {
+		return err
 	}
-	defer bar.End()
-	for _, targets := range byTopic(in.targets) {
-		run := histogramRun{options: o, in: in, q: q, bar: bar, first: -1, last: -1,
-			out: histogram{Type: "histogram", Topic: targets[0].Topic, Exact: q.exact, Bars: []timeline.Bar{}}}
-		readable, err := run.fill(ctx, targets)
-		if err != nil {
-			return err
+	if flags.lateness && step > 0 {
+		return errors.New("--lateness prints no bars: it cannot be combined with --by")
+	}
+	s, err := o.openSelection(args, flags.selectionFlags)
+	if err != nil {
+		return err
+	}
+	if from, to := s.wanted.FromTime, s.wanted.ToTime; from != nil && to != nil && *from == *to {
+		return fmt.Errorf("--from %s is not before --to %s: the range is empty", flags.from, flags.to)
+	}
+	exact := flags.exact || o.readsCluster() || flags.filtersContent() || flags.isolationGiven || flags.explain ||
+		s.wanted.FromOffset != nil || s.wanted.ToOffset != nil
+	topics := byTopic(s.targets)
+	for _, targets := range topics {
+		if flags.lateness {
+			err = s.printLateness(targets)
+		} else {
+			err = newHistogramRun(s, targets[0].Topic, step, exact).print(targets)
 		}
-		if len(readable) < len(targets) {
+		switch {
+		case err == nil:
+		case errors.As(err, new(*cli.Exit)):
+			status = err
+		case len(topics) == 1 || o.Stdout.Err != nil || o.ctx.Err() != nil:
+			return err
+		default:
+			o.printFailure(targets[0], err)
 			status = &cli.Exit{Code: 2}
-		}
-		if err := run.print(readable); err != nil {
-			return err
 		}
 	}
 	return status

@@ -2,72 +2,71 @@ package logcmd
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"math"
 	"slices"
 	"strings"
 	"time"
 
-	"tidemark/cmd/internal/output/console"
+	"tidemark/cmd/internal/cli"
 	"tidemark/internal/human"
 	"tidemark/internal/observe/timeline"
 	"tidemark/internal/offline/target"
 )
 
-// histogramRun computes the histogram of one topic. It makes two passes over the partitions, to find the time range and
-// to fill the bars, so that only one log is open at a time. With --exact, the first pass counts the records, which
-// usually makes the second unnecessary.
+// histogramRun computes the histogram of one topic.
 type histogramRun struct {
-	*options
-	in          input
-	q           histogramQuery
-	bar         *console.Progress
-	first, last int64           // time range of the records; -1 if there are none
-	tally       *timeline.Tally // nil unless --exact must find the time range
+	*selection
+	step        int64 // the length of a bar in ms, or -1 to choose one
+	first, last int64 // time range of the records; -1 if there are none
 	estimator   timeline.Estimator
 	out         histogram
 }
 
-// fill computes the bars, and returns the partitions that could be read.
-func (r *histogramRun) fill(ctx context.Context, targets []target.Target) ([]target.Target, error) {
-	targets = r.eachLog(ctx, targets, r.measure)
-	if r.q.exact && (r.q.from < 0 || r.q.to < 0) { // the time index lacks the smallest timestamp
-		r.tally = r.newTally()
-		targets = r.eachLog(ctx, targets, r.addToTally)
-		r.first, r.last = r.tally.TimeRange()
+func newHistogramRun(s *selection, topic string, step int64, exact bool) *histogramRun {
+	return &histogramRun{selection: s, step: step, first: -1, last: -1,
+		out: histogram{Type: "histogram", Topic: topic, Exact: exact, Bars: []timeline.Bar{}}}
+}
+
+// print computes and prints the bars of the partitions that can be read.
+func (r *histogramRun) print(targets []target.Target) error {
+	fill := r.estimate
+	if r.out.Exact {
+		fill = r.countRecords
 	}
+	readable, status := fill(targets)
+	return cmp.Or(r.printBars(readable), status)
+}
+
+// estimate fills the bars from the indexes. It makes two passes over the partitions, to find the time range and to fill
+// the bars, so that only one log is open at a time.
+func (r *histogramRun) estimate(targets []target.Target) (readable []target.Target, status error) {
+	readable = r.eachLog(targets, r.measure)
 	if err := r.makeBars(); err != nil {
 		return nil, err
 	}
-	if r.tally != nil && r.tally.AddTo(r.out.Bars) {
-		return targets, nil
+	if readable = r.eachLog(readable, r.addEstimates); len(readable) < len(targets) {
+		status = &cli.Exit{Code: 2}
 	}
-	r.out.Outside = 0
-	return r.eachLog(ctx, targets, r.count), nil
+	return readable, status
 }
 
 // eachLog calls fn for each log, prints failures, and returns the partitions that succeeded.
-func (r *histogramRun) eachLog(ctx context.Context, targets []target.Target,
-	fn func(context.Context, *timeline.Log) error) []target.Target {
+func (r *histogramRun) eachLog(targets []target.Target, fn func(*timeline.Log) error) []target.Target {
 	visit := func(t target.Target) error {
-		if t.Source != nil {
-			return fn(ctx, timeline.FromSource(t.Source))
-		}
-		cfg, _ := r.in.settings.Topic(t)
-		reader, err := target.OpenLog(r.FS, t, cfg)
+		reader, err := target.OpenLog(r.FS, t, r.configOf(t))
 		if err != nil {
 			return cmp.Or(t.LinkError(), err)
 		}
 		defer reader.Close()
-		log, err := new(timeline.Cache).Open(ctx, reader)
+		log, err := new(timeline.Cache).Open(r.ctx, reader)
 		if err == nil { // remote log metadata lacks the start time of the first segment
 			err = log.LoadSegmentIndexes(&log.Placed[0])
 		}
 		if err != nil {
 			return err
 		}
-		return fn(ctx, log)
+		return fn(log)
 	}
 	return slices.DeleteFunc(slices.Clone(targets), func(t target.Target) bool {
 		err := r.tiers.watch(t, visit)
@@ -79,13 +78,7 @@ func (r *histogramRun) eachLog(ctx context.Context, targets []target.Target,
 }
 
 // measure extends the time range to include the timestamps in a log's indexes.
-func (r *histogramRun) measure(_ context.Context, log *timeline.Log) error {
-	if r.readsCluster() { // without indexes, assume that the records reach the present until they are counted
-		if log.Start < log.End {
-			r.last = r.Env.Now().UnixMilli()
-		}
-		return nil
-	}
+func (r *histogramRun) measure(log *timeline.Log) error {
 	first, last, err := log.TimeRange(r.Env.Now().UnixMilli())
 	if err == nil && last >= 0 {
 		r.last = max(r.last, last)
@@ -96,43 +89,13 @@ func (r *histogramRun) measure(_ context.Context, log *timeline.Log) error {
 	return err
 }
 
-// newTally returns a record counter whose time range includes all of the first and the last bar, if the bar length is
-// given or can be estimated from the indexes.
-func (r *histogramRun) newTally() *timeline.Tally {
-	from, to, step := int64(0), int64(timeline.NoEnd), r.q.step
-	if r.q.from >= 0 {
-		if step < 0 {
-			step = timeline.Step(r.last+1-r.q.from, defaultBars)
-		}
-		from = max(timeline.NewBars(r.q.from, r.q.from+1, step, r.in.zone)[0].From, 0)
-	}
-	if r.q.to >= 0 && step > 0 {
-		to = timeline.NewBars(r.q.to-1, r.q.to, step, r.in.zone)[0].To
-	}
-	return timeline.NewTally(from, to, r.q.step, r.Env.Now().UnixMilli())
-}
-
-func (r *histogramRun) addToTally(ctx context.Context, log *timeline.Log) error {
-	own := r.tally.EmptyCopy() // a log that fails must add nothing
-	err := log.TallyInto(ctx, own, r.reading())
-	if err == nil {
-		r.tally.Merge(own)
-		r.out.Outside += log.End - log.Start
-	}
-	return err
-}
-
-func (r *histogramRun) reading() timeline.ReadOptions {
-	return timeline.ReadOptions{Offline: true, Progress: r.bar.Add}
-}
-
 func (r *histogramRun) makeBars() error {
-	from, to, step := r.q.from, r.q.to, r.q.step
-	if from < 0 {
-		from = r.first
+	from, to, step := r.first, r.last+1, r.step
+	if given := r.wanted.FromTime; given != nil {
+		from = timeline.ClampTimestamp(*given)
 	}
-	if to < 0 {
-		to = r.last + 1
+	if given := r.wanted.ToTime; given != nil {
+		to = timeline.ClampTimestamp(*given)
 	}
 	if r.last < 0 || from >= to {
 		return nil
@@ -144,21 +107,20 @@ func (r *histogramRun) makeBars() error {
 		return fmt.Errorf("%s would get %s bars, and the limit is %s: specify a longer --by, or --from and --to",
 			r.out.Topic, numFmt.Number(n), numFmt.Number(maxBars))
 	}
-	r.out.StepMs, r.out.Bars = step, timeline.NewBars(from, to, step, r.in.zone)
+	r.out.StepMs, r.out.Bars = step, timeline.NewBars(from, to, step, r.zone)
 	return nil
 }
 
-func (r *histogramRun) count(ctx context.Context, log *timeline.Log) (err error) {
+func (r *histogramRun) addEstimates(log *timeline.Log) error {
 	bars := slices.Clone(r.out.Bars) // a log that fails must add nothing
-	if r.q.exact {
-		err = log.CountInto(ctx, bars, r.reading())
-	} else if err = refine(log, bars); err == nil {
+	err := refine(log, bars)
+	if err == nil {
 		r.warnOfMissingTimeIndex(log)
-		err = log.AddTo(ctx, bars, &r.estimator)
+		err = log.AddTo(r.ctx, bars, &r.estimator)
 	}
 	if err == nil {
 		r.out.Bars = bars
-		r.out.Outside += log.End - log.Start // print subtracts the offsets in the bars
+		r.out.Outside += log.End - log.Start // printBars subtracts the offsets in the bars
 	}
 	return err
 }
@@ -181,7 +143,7 @@ func (r *histogramRun) warnOfMissingTimeIndex(log *timeline.Log) {
 	}
 }
 
-func (r *histogramRun) print(targets []target.Target) error {
+func (r *histogramRun) printBars(targets []target.Target) error {
 	if len(targets) == 0 {
 		return nil
 	}
@@ -222,9 +184,9 @@ func (r *histogramRun) print(targets []target.Target) error {
 }
 
 func (r *histogramRun) line(b timeline.Bar, highest int64) string {
-	from := time.UnixMilli(b.From).In(r.in.zone).Format(time.RFC3339)
-	if r.out.StepMs%timeline.Second != 0 {
-		from = human.FormatTime(b.From, r.in.zone)
+	from := time.UnixMilli(b.From).In(r.zone).Format(time.RFC3339)
+	if r.out.StepMs%timeline.Second != 0 || b.From%timeline.Second != 0 {
+		from = human.FormatTime(b.From, r.zone)
 	}
 	n := b.Offsets
 	text := fmt.Sprintf("%s  %*s  %10s  %-*s", from, len(numFmt.Number(highest)), numFmt.Number(n.About),

@@ -31,15 +31,15 @@ func TestRestoreNeverChoosesAHistory(t *testing.T) {
 	s := newTieredNode(t)
 	p := s.orders()
 	cut, last := p.Pieces[1].Next, p.Pieces[len(p.Pieces)-1].Segment.ID.String()
-	all := s.expect("cat --topic orders BUCKET", 0)
+	all := s.expect("cat --topic orders BUCKET", 1)
 	epochs := append(checkpoint.EpochsIn(p.Epochs, 0, cut), checkpoint.EpochEntry{Epoch: 1003, StartOffset: cut})
 	s.must(catalog.Write(t.Context(), s.Open(t), catalog.Catalog{Partition: p.ID, LeaderEpoch: 1003, Epochs: epochs,
 		Segments: p.Segments[:2], Partitions: 1}))
 
 	leftOut := fmt.Sprintf("%d segments with the offsets %d to %d", len(p.Pieces)-2, cut, p.EndOffset-1)
-	s.expect("ls BUCKET", 0, leftOut, "--history "+last)
+	s.expect("ls BUCKET", 1, leftOut, "--history "+last)
 	s.expect("verify BUCKET", 1, "warning other-history", "\nWARNING: ", leftOut)
-	s.expect("cat --topic orders --history "+last+" BUCKET", 0, all)
+	s.expect("cat --topic orders --history "+last+" BUCKET", 1, all)
 	s.expect("cat --history newest BUCKET", 2, "is not latest")
 	s.expect("cat --history longest DATA", 2, "needs the address of a bucket")
 	s.expect("restore --history AAAAAAAAAAAAAAAAAAAABA BUCKET NEW", 2, "no selected partition has this segment")

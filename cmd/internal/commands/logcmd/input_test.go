@@ -23,14 +23,18 @@ func logOf(t *testing.T, base int64, records ...record.Record) string {
 
 func TestTimeInPlaceOfAnOffset(t *testing.T) {
 	dir := logOf(t, 0, make([]record.Record, 3)...)
-	for command, status := range map[string]int{
-		"cat --from 1798117200000": 0, "cat --to 1798117200": 0, "top --to 1798117200000000": 0, "cat --to 202612241300": 0,
-		"export --to 1798117200000 -o " + t.TempDir(): 0, "diff --from 1798117200000 " + dir: 0,
-		"find --offset 1798117200000": 0, "cut --no-broker --offset 0-1798117200000": 1,
-	} {
-		expectLog(t, command+" --zone utc "+dir, status, "is read as an offset", " 2026-12-24T13:00:00.000Z\n")
+	for _, bounds := range []string{"--from 1798117260000 --to 1798117320000", "--from time:1798117260 --to 2",
+		"--from 1798117260000000 --to 20261224130200", "--from offset:1 --to 1798117320000000000"} {
+		if out := expectLog(t, "cat --zone utc "+bounds+" "+dir, 0); out != "1\t2026-12-24T13:01:00.000Z\tnull\tnull\n" {
+			t.Errorf("%s: got %s", bounds, out)
+		}
 	}
-	for _, args := range []string{"--to 999999999 " + dir, "--from 1798117200 " + logOf(t, 1798117200, record.Record{})} {
+	for _, command := range []string{"cat --to 1798117200", "top --to 202612241300", "diff --from 1798117200 " + dir,
+		"find --offset 1798117200000", "cut --no-broker --offset 0-1798117200000"} {
+		expectLog(t, command+" --zone utc "+dir, 2, "past the end of the log", " 2026-12-24T13:00:00.000Z")
+	}
+	for _, args := range []string{"--to 999999999 " + dir, "--to offset:2000000000 " + dir,
+		"--from 1798117200 " + logOf(t, 1798117200, record.Record{})} {
 		if out, errs, _ := callLog(t, "cat "+args); out == "" || errs != "" {
 			t.Errorf("%s: %s%s", args, out, errs)
 		}

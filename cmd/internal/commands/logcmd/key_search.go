@@ -51,7 +51,7 @@ func (k *keySearch) prepare(s partitionScan) partitionScan {
 		return s
 	}
 	topic := k.topic(s)
-	s.wanted.Keys = topic.term
+	s.wanted.WholeKey = topic.term
 	if s.wanted.Usage == nil {
 		s.wanted.Usage = new(scan.Usage)
 	}
@@ -73,17 +73,15 @@ func (k *keySearch) run(s partitionScan, read func(partitionScan) error) error {
 }
 
 // plan looks up the key in all topics before the search, because a sample would interrupt a cluster's read-ahead.
-func (k *keySearch) plan(in input, a catOptions, wanted inspect.CatOptions, registry *schemas.Registry) {
-	if count := cmp.Or(a.last, a.tail); k.text == nil || registry == nil || count != nil && *count == 0 {
+func (k *keySearch) plan(s *selection) {
+	if k.text == nil || s.registry == nil || len(k.topics) > 0 {
 		return
 	}
 	byTopic := map[string][]partitionScan{}
-	for _, t := range in.targets {
-		config, _ := in.settings.Topic(t)
-		s := partitionScan{target: t, config: config, wanted: wanted, registry: registry}
-		byTopic[t.Topic] = append(byTopic[t.Topic], s)
+	for _, t := range s.targets {
+		byTopic[t.Topic] = append(byTopic[t.Topic], partitionScan{t, s.configOf(t), s.wanted, s.registry})
 	}
-	for _, t := range in.targets {
+	for _, t := range s.targets {
 		scans := byTopic[t.Topic]
 		if k.byName[t.Topic] == nil {
 			k.addTopic(scans[0], k.sample(scans))
@@ -100,7 +98,7 @@ func (k *keySearch) topic(s partitionScan) *topicKeys {
 
 func (k *keySearch) addTopic(s partitionScan, samples []inspect.SampledKey) {
 	name := s.target.Topic
-	topic := &topicKeys{term: s.wanted.Keys, samples: samples}
+	topic := &topicKeys{term: s.wanted.WholeKey, samples: samples}
 	k.byName[name] = topic
 	k.topics = append(k.topics, topic)
 	if s.registry == nil {
@@ -111,8 +109,11 @@ func (k *keySearch) addTopic(s partitionScan, samples []inspect.SampledKey) {
 		keys = append(keys, sample.Decode(s.registry))
 	}
 	lookup := s.registry.LookUpKey(name, *k.text, keys...)
-	if lookup.Err == nil && lookup.HasSchemas && k.omitted.fail {
-		lookup.Err = errors.New("--fail-if-partial is set, and a lookup would skip keys with other schemas")
+	if lookup.Err == nil && lookup.HasSchemas && lookup.Subject != "" && k.omitted.strict {
+		lookup.Err = errors.New("--fail-if-partial is given, and a lookup would skip keys with schemas of other subjects")
+	}
+	for _, sample := range samples {
+		lookup.Err = cmp.Or(lookup.Err, sample.CheckLookup(s.registry))
 	}
 	topic.term = topic.term.WithEncodings(lookup)
 	topic.subject = lookup.Subject
@@ -122,14 +123,13 @@ func (k *keySearch) addTopic(s partitionScan, samples []inspect.SampledKey) {
 	}
 }
 
-// sample reads records from the first partition of a topic that has keys. A search that decodes with --fail-if-partial
-// samples every partition.
+// sample reads records from the first partition of a topic that has keys. A search that decodes samples every partition.
 func (k *keySearch) sample(partitions []partitionScan) (all []inspect.SampledKey) {
 	tried := 0
 	for _, s := range partitions {
 		decodes := s.registry != nil
 		enough := tried >= maxKeySamples || slices.ContainsFunc(all, inspect.SampledKey.HasKey)
-		if kafka.IsInternalTopic(s.target.Topic) || enough && !(decodes && k.omitted.fail) {
+		if kafka.IsInternalTopic(s.target.Topic) || enough && !decodes {
 			break
 		}
 		samples, err := inspect.SampleEnds(k.FS, s.target, s.config, s.wanted.Range, decodes)
@@ -145,8 +145,13 @@ func (k *keySearch) sample(partitions []partitionScan) (all []inspect.SampledKey
 	return all
 }
 
-// reportSkipped says which keys the lookups cannot have found.
+// reportSkipped says which keys the lookups since its last call cannot have found.
 func (k *keySearch) reportSkipped() {
+	defer func() {
+		for _, topic := range k.topics {
+			topic.scans = nil
+		}
+	}()
 	skips := "" // a sample says nothing about the other records
 	for _, topic := range k.topics {
 		skipped := slices.DeleteFunc(slices.Clone(topic.scans), func(s partitionScan) bool { return !usedLookup(s) })

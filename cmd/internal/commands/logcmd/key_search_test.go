@@ -106,9 +106,9 @@ func TestKeyEqualsFindsEncodedKeys(t *testing.T) {
 			search("4711 --decode --topic "+topic, 1, "used key index")
 		}
 		search(`{"shop":1,"id":4711} --decode --topic pair`, 1, "used key index", "the subject pair-key")
-		search("4711 --decode --topic mixed", 1, "skips keys with an unknown schema")
+		expectOmitted(t, "undecoded", "every key must be read", "cat --key-equals 4711 --decode --topic mixed "+source)
 		search("4711 --decode --topic json", 1, "used no index", "every key must be read")
-		search("4711 --decode --topic text,pair,lost", 1, `as in {"shop":1,"id":4711}`, "no schema has the id 9")
+		search("4711 --decode --topic text,pair,lost"+mayBePartial, 1, `as in {"shop":1,"id":4711}`, "no schema has the id 9")
 		search("ann --topic migrated", 1, "used key index", "to find encoded keys too, add --decode")
 		search("4711 --topic text,avro,quoted", 1, "avro-0: the search skips", "add --decode", `--key-equals '"4711"'`)
 	}

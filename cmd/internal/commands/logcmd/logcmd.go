@@ -39,8 +39,8 @@ directory of such objects. Append /TOPIC or /TOPIC-PARTITION to narrow the selec
 endpoint and keys come from --config or the AWS_ environment variables. Given a local
 directory and a --config with the remote storage settings, they show both tiers as one log.
 
-The commands find, cat, histogram, top and export can also read a running Tidemark or Kafka
-cluster: pass --bootstrap-server instead of DIR.
+The commands find, cat, top, histogram, groups, export and replay can also read a running
+Tidemark or Kafka cluster: pass --bootstrap-server instead of DIR.
 
 DIR is changed only with --apply. Otherwise the commands only read it, take no lock, and are
 safe to use while a broker is running.
@@ -54,12 +54,11 @@ the metadata log in the log directory. Pass the broker's static settings with --
 override topic configs with --set. Otherwise Kafka's defaults apply.
 
 A directory or bucket may hold only part of a topic. A command then lists the omitted
-partitions and offsets on standard error and in the JSON field "omitted".
-With --fail-if-partial, it also exits with 1, and JSON output ends with objects of type
-"omitted".
+partitions and offsets on standard error and in JSON objects of type "omitted", and exits with 1.
+A script that visits each broker in turn can pass --fail-if-partial=false.
 
-Exit status: 0 success; 1 verify or diff found a problem, a problem remains after repair, or
-the result is partial with --fail-if-partial; 2 the command failed.`
+Exit status: 0 success; 1 the result is partial, verify or diff found a problem, or a problem
+remains after repair; 2 the command failed.`
 
 const logExample = `  tidemark log ls /var/lib/kafka
   tidemark log find --time "2h ago" --topic orders /var/lib/kafka
@@ -67,6 +66,9 @@ const logExample = `  tidemark log ls /var/lib/kafka
 
 // nodeCommands work on an entire node, and report omitted data as warnings in their plan.
 var nodeCommands = []string{"undelete", "adopt", "as-of", "restore"}
+
+// maintenanceCommands work on the given files, so the partitions of other brokers are not missing from their results.
+var maintenanceCommands = []string{"verify", "repair", "summarize", "index", "cache"}
 
 // pointCommands are the subcommands that can read a restore point.
 var pointCommands = []string{"ls", "find", "cat", "stats", "txns", "export", "report", "histogram", "top", "diff",
@@ -127,7 +129,7 @@ func Command(env *cli.Env) *cobra.Command {
 	} {
 		sub := add(o)
 		if !slices.Contains(nodeCommands, sub.Name()) {
-			sub.Flags().BoolVar(&o.omitted.fail, "fail-if-partial", false,
+			sub.Flags().BoolVar(&o.omitted.fail, "fail-if-partial", true,
 				"exit with 1 if selected partitions or offsets are omitted")
 		}
 		if slices.Contains(pointCommands, sub.Name()) {
@@ -135,7 +137,7 @@ func Command(env *cli.Env) *cobra.Command {
 		}
 		if !strings.Contains(sub.Long, console.ExitPrefix) {
 			sub.Long += "\n\n" + console.ExitPrefix +
-				" 0 success, 1 a partial result with --fail-if-partial, 2 the command failed."
+				" 0 success, 1 a partial result, 2 the command failed."
 		}
 		if sub.Args == nil {
 			sub.Args = requireDirs
@@ -168,6 +170,8 @@ func (o *options) printingErrors(step func(*cobra.Command, []string) error) func
 			return o.Fail(fmt.Errorf("--history: %w", err))
 		}
 		o.topics.Trim()
+		o.omitted.strict = o.omitted.fail && c.Flags().Changed("fail-if-partial")
+		o.omitted.ownFilesOnly = slices.Contains(maintenanceCommands, c.Name()) && !o.omitted.strict
 		err := step(c, args)
 		partial := o.finishOmitted()
 		return o.Fail(cmp.Or(err, partial))

@@ -12,9 +12,10 @@ import (
 func TestEveryCommandNamesZooKeeperMode(t *testing.T) {
 	dir := golden.OlderKafka(t, "2.8.2")
 	for command, want := range map[string]int{
-		"log verify": 0, "log repair": 0, "log ls": 0, "log groups": 0, "log txns": 0, "log stats": 0, "log top": 0,
-		"log histogram": 0, "log cat --topic orders": 0, "log diff " + dir: 0, "why": 0,
-		"log report --output " + filepath.Join(t.TempDir(), "report.html"): 0,
+		"log verify": 0, "log repair": 0, "log cat --topic orders --partition 0": 0, "why": 0,
+		// Without a metadata log, the number of partitions is unknown.
+		"log ls": 1, "log groups": 1, "log txns": 1, "log stats": 1, "log top": 1, "log histogram": 1, "log diff " + dir: 1,
+		"log report --output " + filepath.Join(t.TempDir(), "report.html"): 1,
 		"log undelete": 2, "log adopt --node-id 5": 2,
 	} {
 		out, errs, status := call(t, append(strings.Fields(command), dir)...)

@@ -14,15 +14,33 @@ import (
 	"tidemark/vfs"
 )
 
-// omissions collects the partitions and offsets that a result does not cover. They affect the exit status and the
-// number of JSON objects only with --fail-if-partial, because scripts that run on each broker in turn rely on both. A
-// cluster should have every partition, so there an omitted partition or a corrupt batch always makes the command fail.
+// omissions collects the partitions and offsets that a result does not cover. They make the exit status 1, unless a
+// script that runs on each broker in turn passes --fail-if-partial=false. A cluster should have every partition, so
+// there an omitted partition or a corrupt batch always makes the command fail.
 type omissions struct {
-	fail    bool              // --fail-if-partial
+	fail bool // --fail-if-partial
+	// strict means that the user has passed that flag, and so wants completeness even where it is expensive.
+	strict bool
+	// ownFilesOnly means that the subcommand maintains the given directories, and is not strict.
+	ownFilesOnly bool
+
 	queued  []target.Omission // not printed yet
 	all     []target.Omission
 	byTopic map[string][]target.Omission
 	printer dirargs.OmissionPrinter
+}
+
+// failing returns the printed omissions that make the exit status 1.
+func (s *omissions) failing() []target.Omission {
+	elsewhere := []target.OmissionReason{target.OtherBrokers, target.OtherLogDirs, target.OutOfSync, target.UnknownCount}
+	return slices.DeleteFunc(slices.Clone(s.all), func(x target.Omission) bool {
+		return !s.fail || s.ownFilesOnly && slices.Contains(elsewhere, x.Reason)
+	})
+}
+
+// forget drops the queued omissions of a directory that is not read.
+func (s *omissions) forget(dir string) {
+	s.queued = slices.DeleteFunc(s.queued, func(x target.Omission) bool { return x.Dir == dir })
 }
 
 // omit queues omissions until the subcommand knows which offsets it needs.
@@ -129,19 +147,20 @@ func (p partialResult) MarshalJSON() ([]byte, error) {
 
 // finishOmitted runs after a subcommand, and returns the exit status that the omissions cause.
 func (o *options) finishOmitted() error {
-	all := o.printOmitted()
-	o.omitted.printer.Finish(o.Stderr, "--json --fail-if-partial")
+	o.printOmitted()
+	o.omitted.printer.Finish(o.Stderr, "--json")
+	failing := o.omitted.failing()
 	type object struct {
 		Type string `json:"type"`
 		target.Omission
 	}
-	for i := 0; o.JSON && o.omitted.fail && i < len(all); i++ {
-		_ = o.Emit(object{"omitted", all[i]}) // o.Stdout records write errors
+	for i := 0; o.JSON && i < len(failing); i++ {
+		_ = o.Emit(object{"omitted", failing[i]}) // o.Stdout records write errors
 	}
 	switch {
 	case o.live.incomplete:
 		return &cli.Exit{Code: 2}
-	case o.omitted.fail && len(all) > 0:
+	case len(failing) > 0:
 		return &cli.Exit{Code: 1}
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -57,11 +58,15 @@ func TestEveryCommandNamesPartitionsOnOtherBrokers(t *testing.T) {
 		"find --time 0": field, "stats": field, "txns": field, "histogram": field, "verify": field, "repair": field,
 		"diff " + n1: field, "export -o " + t.TempDir(): field, "export --format parquet -o " + t.TempDir(): field,
 	} {
+		fails := !slices.Contains([]string{"verify", "repair", "summarize", "index"}, command)
 		out, errs, status := callLog(t, command+" --json --topic copies", n1)
-		if status != 0 || strings.Count(errs, onOtherBrokers) != 1 || !strings.Contains(out, want) ||
-			strings.Contains(out, `"type":"omitted"`) {
+		if status > 1 || (status == 1) != fails || strings.Count(errs, onOtherBrokers) != 1 ||
+			!strings.Contains(out, want) || strings.Contains(out, `"type":"omitted"`) != fails {
 			t.Errorf("%s: status %d\n%.300s\n%s", command, status, out, errs)
 		}
+	}
+	if out := expectLog(t, "cat --json --topic copies "+n1+mayBePartial, 0, onOtherBrokers); strings.Contains(out, "omit") {
+		t.Errorf("a script that visits each broker gets %s", out)
 	}
 	if out, _, _ := callLog(t, "report --topic copies -o -", n1); !strings.Contains(out, onOtherBrokers) {
 		t.Error("the report does not name the partition")
@@ -78,7 +83,13 @@ func TestEveryCommandNamesPartitionsOnOtherBrokers(t *testing.T) {
 
 func TestOnlySelectedPartitionsCountAsOmitted(t *testing.T) {
 	n1, n2, n3 := storedCluster(t)
-	expectComplete(t, "cat --topic copies", n1, n2, n3)
+	var once string
+	for _, dir := range []string{n1 + "/copies-0", n1 + "/copies-1", n2 + "/copies-2"} {
+		once += expectLog(t, "cat --json "+dir, 0)
+	}
+	if got := expectLog(t, "cat --json --topic copies "+n1+" "+n2+" "+n3, 0, "its longest replica"); got != once {
+		t.Errorf("got %d lines from all replicas, want %d", strings.Count(got, "\n"), strings.Count(once, "\n"))
+	}
 	expectComplete(t, "cat --topic copies --partition 0,1", n1)
 	expectComplete(t, "cat", n1+"/copies-0")
 	expectOmitted(t, "other-brokers", onOtherBrokers, "cat", n1)
@@ -123,11 +134,11 @@ func TestOffsetsOfTheOtherTierAreOmitted(t *testing.T) {
 		Epochs: p.Epochs, Segments: p.Segments, Partitions: 4}))
 	expectOmitted(t, "not-uploaded", fmt.Sprintf("from offset %d on", p.EndOffset), "cat"+config, g.Root)
 	expectOmitted(t, "not-in-bucket", "1 of 4 partitions; 1-3 are not in the bucket", "cat"+config, g.Root)
-	expectComplete(t, fmt.Sprint("cat --partition 0 --to ", p.EndOffset, config), g.Root)
+	expectComplete(t, fmt.Sprint("cat --isolation read_uncommitted --partition 0 --to ", p.EndOffset, config), g.Root)
 }
 
 func TestSkippedRecordsAreOmitted(t *testing.T) {
-	expectOmitted(t, "open-transaction", "read_committed omits", "cat --isolation read_committed",
+	expectOmitted(t, "open-transaction", "holds back selected records", "cat",
 		golden.Load(t, "06-transactions").TreePath(t, golden.Dir0))
 	corrupt := golden.Load(t, "10-crash-flip-length-last").TreePath(t, golden.Before)
 	for _, command := range []string{"cat", "top", "stats", "txns", "export -o " + t.TempDir()} {

@@ -40,10 +40,13 @@ func (o *options) noteDeletedStart(in input, r inspect.Range) {
 }
 
 // explainEmptyRange prints what each topic holds, after --from and --to have matched nothing in the given partitions.
-func (o *options) explainEmptyRange(in input, a catOptions, targets []target.Target) {
-	if a.from+a.to == "" {
-		return
+func (s *selection) explainEmptyRange(targets []target.Target) {
+	if s.flags.from+s.flags.to != "" {
+		s.noteExtents(s.input, targets)
 	}
+}
+
+func (o *options) noteExtents(in input, targets []target.Target) {
 	topics := byTopic(targets)
 	for _, partitions := range topics[:min(len(topics), human.MaxListed)] {
 		extents := inspect.LookUpEach(partitions, func(t target.Target) *inspect.Extent {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"tidemark/cmd/internal/cli/clitest"
 	"tidemark/cmd/internal/commands/backupcmd"
@@ -30,3 +31,8 @@ func callLog(t *testing.T, command string, paths ...string) (stdout, stderr stri
 	t.Helper()
 	return call(t, slices.Concat([]string{"log"}, strings.Fields(command), paths)...)
 }
+
+// mayBePartial is for the tests of a source that lacks something, such as a bucket or a log with an open transaction.
+const mayBePartial = " --fail-if-partial=false"
+
+func init() { transactionWait = 20 * time.Millisecond }

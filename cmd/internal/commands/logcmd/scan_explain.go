@@ -5,17 +5,11 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/spf13/cobra"
-
 	"tidemark/internal/human"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
 )
-
-func (a *catOptions) addExplainFlag(c *cobra.Command) {
-	c.Flags().BoolVar(&a.explain, "explain", false, "show the indexes used and the bytes read for each partition")
-}
 
 // scanExplanation is the result of --explain for one partition.
 type scanExplanation struct {

@@ -65,7 +65,7 @@ var rarelySeen = []string{"unknownBecause", "error", "mark", "damage", "kept", "
 	"tiered", "decodedKey", "decodedValue", "record", "fields", "zooKeeperMode",
 	"remote", "remoteSegmentCount", "remoteSizeBytes", "store", "requests", "bytes", "listingRequests", "listingBytes",
 	"summary", "blocks", "blocksScanned", "blockPosition", "deleted", "advice", "cause", "problem", "fix", "configs",
-	"minor", "marker", "lagMs", "dataOffset", "found"}
+	"minor", "marker", "lagMs", "dataOffset", "found", "truncated"}
 
 // TestLogSchema checks that the commands write exactly the documented fields.
 func TestLogSchema(t *testing.T) {
@@ -82,10 +82,12 @@ func TestLogSchema(t *testing.T) {
 		}
 		dir := c.TreePath(t, tree)
 		for _, command := range []string{
-			"ls", "ls --sort size", "find --time 0 --explain", "find --offset 3 --explain", "find --time max", "cat --control",
+			"ls", "ls --sort size", "find --time 0 --explain", "find --offset 3 --explain", "find --time max",
+			"cat --control --isolation read_uncommitted",
 			"find --time latest", "find --time 0 --nearest", "histogram",
 			"verify", "repair", "stats", "txns", "groups", "cache", "export -o " + t.TempDir(),
-			"export --format parquet -o " + t.TempDir(), "top", "diff DIR", "summarize", "index",
+			"export --format parquet -o " + t.TempDir(), "top --isolation read_uncommitted", "diff DIR", "summarize", "index",
+			"top --group-by key", "histogram --lateness", "groups --from 0",
 		} {
 			words := strings.Fields(command)
 			if i := slices.Index(words, "DIR"); i >= 0 {
@@ -102,7 +104,10 @@ func TestLogSchema(t *testing.T) {
 				if err := json.Unmarshal([]byte(line), &v); err != nil {
 					t.Fatalf("%s of %s: %v\n%s%s", command, name, err, line, errs)
 				}
-				if object, _ := v.(map[string]any); object["omitted"] != nil {
+				if object, _ := v.(map[string]any); object["type"] == "omitted" {
+					namesIn(v, written["any"])
+					continue
+				} else if object["omitted"] != nil {
 					namesIn(map[string]any{"type": nil, "omitted": object["omitted"]}, written["any"])
 					delete(object, "omitted")
 				}

@@ -70,10 +70,11 @@ func compareSources(t *testing.T, seed uint64) {
 		flags, want := randomSearch(rng, all)
 		var outputs []string
 		for _, source := range sources {
-			out, errs, status := callLog(t, "cat --explain --topic orders,payments "+source+flags)
+			out, errs, status := callLog(t, catAll+" --explain --topic orders,payments "+source+flags)
 			if got := positions(out); status != 0 || got != want {
 				t.Fatalf("%s%s: status %d, %s\n%s", source, flags, status, offlinetest.FirstDifference(got, want), errs)
 			}
+			out = strings.ReplaceAll(out, "\taborted\n", "\n") // a broker reveals no aborts behind an open transaction
 			outputs, indexed[source] = append(outputs, out), indexed[source] || strings.Contains(errs, "used key index")
 		}
 		if len(slices.Compact(outputs)) != 1 {
@@ -94,7 +95,7 @@ func compareSources(t *testing.T, seed uint64) {
 // otherResults returns the output of top, and hashes of the files that export writes.
 func otherResults(t *testing.T, source string) string {
 	out := t.TempDir()
-	args := fmt.Sprintf(" --topic orders,payments --from time:%d --to 1500 %s", searchEpoch+1200, source)
+	args := fmt.Sprintf(" --topic orders,payments --from time:%d --to 1500 %s", searchEpoch+1200, source+mayBePartial)
 	text := expectLog(t, "top"+args, 0)
 	expectLog(t, "export -o "+out+args, 0)
 	expectLog(t, "export --format parquet --isolation read_committed -o "+out+args, 0)
@@ -180,7 +181,7 @@ func TestSearchByKeyReadsLittle(t *testing.T) {
 	must.Succeed(t, l.log.Close())
 	for _, source := range []string{n.dir, n.upload(tiertest.Plain, tp), "--bootstrap-server " + n.start().Addr()} {
 		for isolation, most := range map[string]int64{"read_uncommitted": 800 << 10, "read_committed": 1600 << 10} {
-			out := expectLog(t, "cat --json --explain --topic orders --key-equals rare --isolation "+isolation+" "+source, 0)
+			out := expectLog(t, catAll+" --json --explain --topic orders --key-equals rare --isolation "+isolation+" "+source, 0)
 			lines := slices.Collect(strings.Lines(out))
 			var e scanExplanation
 			must.Succeed(t, json.Unmarshal([]byte(lines[len(lines)-1]), &e))

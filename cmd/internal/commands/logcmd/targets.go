@@ -51,18 +51,18 @@ func (o *options) targetsToChange(args []string) ([]target.Target, *target.Setti
 		return nil, nil, err
 	}
 	settings.AddSearchDirs(target.LogDirs(o.FS, args))
-	targets, err := o.targets(args, settings)
+	targets, err := o.localTargets(args, settings)
 	return targets, settings, err
 }
 
-// targets returns the local partitions in args that match --topic and --partition, for a subcommand that maintains
-// files. It reports absent partitions only with --topic or --fail-if-partial.
-func (o *options) targets(args []string, settings *target.Settings) ([]target.Target, error) {
+// localTargets returns the partitions in args that match --topic and --partition, for a subcommand that maintains
+// files. It reports absent partitions only with --topic or an explicit --fail-if-partial.
+func (o *options) localTargets(args []string, settings *target.Settings) ([]target.Target, error) {
 	all, err := o.resolveFiles(args)
 	if err != nil {
 		return nil, err
 	}
-	if len(o.topics) > 0 || o.omitted.fail {
+	if len(o.topics) > 0 || o.omitted.strict {
 		o.omitAbsent(args, all, settings)
 	}
 	return o.filter(all, args)

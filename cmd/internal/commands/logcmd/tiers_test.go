@@ -30,7 +30,7 @@ type source struct{ address, config string }
 
 func (s source) call(t *testing.T, command string) (stdout, stderr string, status int) {
 	t.Helper()
-	return callLog(t, command, "--config", s.config, s.address)
+	return callLog(t, command+mayBePartial, "--config", s.config, s.address)
 }
 
 // objectsOf runs a command that must succeed, and parses its JSON.
@@ -115,7 +115,7 @@ func checkResults(t *testing.T, s source, alone bool) {
 			!alone && listed.StartOffset != first {
 			t.Errorf("ls%s: %+v; Kafka has %d to %d", only, listed, first, last)
 		}
-		got := objectsOf[seenRecord](t, s, fmt.Sprint("cat --from ", first, only))
+		got := objectsOf[seenRecord](t, s, fmt.Sprint(catAll, " --from ", first, only))
 		if want := between(p, first, listed.EndOffset, false); !slices.Equal(got, want) {
 			t.Errorf("cat%s:\n got %v\nwant %v", only, got, want)
 		}
@@ -240,7 +240,8 @@ func TestCommandsOnABucket(t *testing.T) {
 	for _, command := range []string{
 		"cache", "groups", "summarize", "index", "cut --offset 1", "undelete", "adopt --node-id 2",
 	} {
-		if _, stderr, status := s.call(t, command); status != 2 || !strings.Contains(stderr, "is a bucket") {
+		if _, stderr, status := callLog(t, command, "--config", s.config, s.address); status != 2 ||
+			!strings.Contains(stderr, "is a bucket") {
 			t.Errorf("%s: status %d\n%s", command, status, stderr)
 		}
 	}
@@ -276,7 +277,7 @@ func TestVariablesNameTheServer(t *testing.T) {
 func TestDirectoryWithoutConfigPointsToTheStore(t *testing.T) {
 	g := tiertest.CopyGolden(t)
 	stdout, stderr, status := callLog(t, "ls", g.Dir)
-	if status != 0 || strings.Contains(stdout, " remote)") ||
+	if status != 1 || strings.Contains(stdout, " remote)") ||
 		!strings.Contains(stderr, "click-events-0, click-events-1, orders-0 are in remote storage") {
 		t.Errorf("status %d\n%s%s", status, stdout, stderr)
 	}
@@ -324,7 +325,7 @@ func TestCatalogSuppliesConfigsAndTheLogStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := source{g.Root, g.Config}
-	if got := objectsOf[seenRecord](t, s, "cat --control --limit 1 --topic orders"); got[0].Offset != 2 {
+	if got := objectsOf[seenRecord](t, s, catAll+" --limit 1 --topic orders"); got[0].Offset != 2 {
 		t.Errorf("the first record is %+v", got)
 	}
 	if out, _, _ := s.call(t, "stats --json --topic orders"); !strings.Contains(out, `"retentionMs":123456`) {

@@ -176,7 +176,7 @@ func (o *options) verifyDirs(ctx context.Context, args []string, remote bucketFl
 		return nil, err
 	}
 	dirs := target.LogDirs(o.FS, args)
-	targets, unmatched := o.targets(args, settings)
+	targets, unmatched := o.localTargets(args, settings)
 	if unmatched != nil && (len(dirs) == 0 || !errors.As(unmatched, new(noPartitionError))) {
 		return nil, unmatched
 	}
@@ -185,7 +185,7 @@ func (o *options) verifyDirs(ctx context.Context, args []string, remote bucketFl
 		_, unchecked := o.findTiered(targets, settings)
 		o.omitRemote(unchecked)
 	}
-	if !o.omitted.fail {
+	if !o.omitted.strict {
 		o.dropOmitted(target.NotFound) // a lost partition is a finding
 	}
 	o.printOmitted()
@@ -208,7 +208,7 @@ func (o *options) printVerdict(s verdict, failing bool) {
 	switch {
 	case s.Findings[verify.Error] > 0:
 		word = "FAILED"
-	case s.Unreadable > 0, o.omitted.fail && len(o.printOmitted()) > 0:
+	case s.Unreadable > 0, len(o.printOmitted()) > 0 && len(o.omitted.failing()) > 0:
 		word = "INCOMPLETE"
 	case failing:
 		word = "WARNING"
