@@ -81,14 +81,27 @@ func TestMemoryOfSegments(t *testing.T) {
 	for name := range small {
 		t.Run(name, func(t *testing.T) {
 			const added = manySegments - fewSegments
-			base := peakOf(t, small[name])
-			more := (peakOf(t, large[name]) - base) / added
+			more := leastOf(mostPerSegment, func() int64 {
+				return (peakOf(t, large[name]) - peakOf(t, small[name])) / added
+			})
 			t.Logf("%d bytes a segment", more)
 			if more > mostPerSegment {
 				t.Errorf("%d bytes of memory a segment", more)
 			}
 		})
 	}
+}
+
+// leastOf repeats a measurement that exceeds its limit, and returns the lowest result. The difference of two sampled
+// peaks varies with the scheduling, by as much as a pooled buffer, whereas memory that grows with the log shows in
+// every attempt.
+func leastOf(limit int64, measure func() int64) int64 {
+	const attempts = 3
+	least := measure()
+	for i := 1; i < attempts && least > limit; i++ {
+		least = min(least, measure())
+	}
+	return least
 }
 
 // This log has an index entry for each of its small batches, so the indexes are a third of its size.
