@@ -114,15 +114,14 @@ func TestLogCutLeavesNoHole(t *testing.T) {
 		time.Sleep(3 * time.Second) // for the cleaner
 		for _, n := range c.Brokers {
 			n.Stop(t)
-			first := n.SegmentFiles(topic, 0)[0]
 			o := rescue.Options{FS: n.FS, Apply: true, Clock: time.Now, Settings: must.Value(target.NewSettings(n.FS, nil, nil)),
 				Report: func(any) {}, Progress: func(string, int64) (func(int64), func()) { return func(int64) {}, func() {} }}
 			must.Value(rescue.Cut(t.Context(), must.Value(target.Resolve(n.FS, []string{n.Dir()})), o,
 				rescue.CutOptions{Keys: [][]byte{{'a'}}}))
 			n.Start(t)
 			c.MakeLeader(t, topic, n)
-			if kept := n.PartitionFiles(topic, 0, "cut-*"); len(kept) != 1 {
-				t.Fatalf("%v should keep only the backup of %s, but has %v", n, first, kept)
+			if kept := n.PartitionFiles(topic, 0, "cut-*"); len(kept) > 0 {
+				t.Fatalf("%v has taken the erasure for a loss, and saved %v", n, kept)
 			}
 		}
 	})

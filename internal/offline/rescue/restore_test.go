@@ -3,6 +3,7 @@ package rescue
 import (
 	"crypto/rand"
 	"testing"
+	"time"
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/format/checkpoint"
@@ -58,4 +59,23 @@ func TestRestoreOfDeletedRecordsNeverChoosesAHistory(t *testing.T) {
 	disk{fs: vfs.NewMem()}.refuses(t, run, "several histories of forked-0")
 	to.History = catalog.Choice{catalog.Latest}
 	newDisk().warns(t, run, "other-history")
+}
+
+func TestRestoreKeepsExpiredSegmentsInTheBucket(t *testing.T) {
+	to, id := restoreOf(t, "old"), tier.PartitionID{Topic: "old", TopicID: kafka.UUID{4, 5}}
+	log, none, now := tiertest.Batches(t, 0, 10, "value"), tiertest.Section(nil), time.Now()
+	s := tier.Segment{Partition: id, ID: kafka.UUID{9}, EndOffset: 9, SizeBytes: int32(len(log)),
+		MaxTimestamp: now.UnixMilli(), Epochs: []checkpoint.EpochEntry{{}}, State: tier.CopyFinished}
+	_, err := to.Store.Upload(t.Context(), s, objects.Source{Log: tiertest.Section(log), OffsetIndex: none,
+		TimeIndex: none, Snapshot: producerstate.EncodeSnapshot(nil), Epochs: checkpoint.FormatEpochs(s.Epochs)})
+	check(t, err)
+	check(t, catalog.Write(t.Context(), to.Store, catalog.Catalog{Partition: id, Epochs: s.Epochs,
+		Segments: []tier.Segment{s}, Partitions: 1, WrittenMs: now.Add(time.Hour).UnixMilli(),
+		Configs: map[string]string{"retention.ms": "604800000"}}))
+	for age, want := range map[time.Duration]string{24 * time.Hour: "604800000 ", 30 * 24 * time.Hour: "-1 604800000"} {
+		d := disk{vfs.NewMem(), []string{to.To}, "1"}
+		d.apply(t, at(now.Add(age), func(_ disk, o Options) (*Summary, error) { return Restore(t.Context(), o, to) }))
+		configs := d.configsOf(t, "old")
+		same(t, "total and local retention", want, configs["retention.ms"]+" "+configs["local.retention.ms"])
+	}
 }
