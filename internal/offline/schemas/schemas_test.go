@@ -51,6 +51,7 @@ func TestRecordsOfConfluentSerializers(t *testing.T) {
 	r, records := samples(t)
 	for _, s := range records {
 		d := r.Decode(Values(s.Topic), s.Header, s.Value)
+		s.Want = bytes.ReplaceAll(s.Want, []byte(" 0.0,"), []byte(" 0,")) // Python's notation of a float
 		if d == nil || d.Error != "" {
 			t.Errorf("%s %x: %+v", s.Topic, s.Value, d)
 		} else if !reflect.DeepEqual(exactly(t, d.JSON), exactly(t, s.Want)) {

@@ -102,7 +102,8 @@ def avro_records():
 
 def protobuf(topic, kind, value, conf=None, merged=None):
     message, tail = json_format.ParseDict(value, kind()), json_format.ParseDict(merged or {}, kind()).SerializeToString()
-    want = json_format.MessageToDict(kind.FromString(message.SerializeToString() + tail), preserving_proto_field_name=True)
+    want = json_format.MessageToDict(kind.FromString(message.SerializeToString() + tail), preserving_proto_field_name=True,
+                                     always_print_fields_with_no_presence=True)
     add(topic, ProtobufSerializer(kind, registry, conf), message, lambda *_: want, tail)
 
 
