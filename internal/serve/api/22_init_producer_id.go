@@ -21,7 +21,15 @@ const firstEpochInitVersion = 3
 
 func (a *API) initProducerID(c *call, request *kmsg.InitProducerIDRequest, done func(kmsg.Response)) {
 	response := newResponse[*kmsg.InitProducerIDResponse](request)
+	client := []any{"client_id", c.caller.ClientID, "user", c.caller.Principal.String(),
+		"client", c.request.Conn.Remote.String()}
+	if request.TransactionalID != nil {
+		client = append(client, "transactional_id", *request.TransactionalID)
+	}
 	respond := func(p txn.Producer, err error) {
+		if err == nil { // records have only the id, so this line is the way from a record to its application
+			a.Logger.Info("producer id issued", append([]any{"producer_id", p.ID, "epoch", p.Epoch}, client...)...)
+		}
 		response.ProducerID, response.ProducerEpoch = p.ID, p.Epoch
 		const fencedSince = 4 // the first version with PRODUCER_FENCED
 		response.ErrorCode = a.txnErrorCode(c, fencedSince, err)
