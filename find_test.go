@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 	"tidemark/test/golden"
@@ -236,5 +237,63 @@ func TestCorruptionAfterAGapIsReported(t *testing.T) {
 	}
 	if !errors.Is(last, ErrCorrupt) {
 		t.Errorf("Read ends with %v", last)
+	}
+}
+
+func TestFindHasOnlyCommittedRecordsByDefault(t *testing.T) {
+	c := golden.Load(t, "06-transactions") // it has aborted transactions, and ends in an open one
+	s := must.Value(OpenReadOnly(logDirectory(t, c), Options{}))
+	defer closeStore(t, s)
+	l := must.Value(s.Log(c.Info.Topic, c.Info.Partition))
+	committed := findOffsets(t, l, Query{ReadCommitted: true})
+	var got []int64
+	var last error
+	for r, err := range l.Find(t.Context(), Query{}) {
+		if last = err; err == nil {
+			got = append(got, r.Offset)
+		}
+	}
+	if !slices.Equal(got, committed) || !errors.Is(last, ErrPartial) {
+		t.Errorf("got %d records and %v, want %d and ErrPartial", len(got), last, len(committed))
+	}
+	if all := findOffsets(t, l, Query{ReadUncommitted: true}); len(all) <= len(committed) {
+		t.Errorf("%d records with ReadUncommitted, and %d without", len(all), len(committed))
+	}
+	if got := findOffsets(t, l, Query{Key: []byte("plain1")}); !slices.Equal(got, []int64{1}) {
+		t.Errorf("a key that the open transaction does not hold back has the offsets %v", got)
+	}
+}
+
+func TestFindByHeadersInACompactedLog(t *testing.T) {
+	fsys := vfs.NewMem()
+	s := open(t, "/logs", Options{FS: fsys})
+	defer closeStore(t, s)
+	l := create(t, s, "t")
+	for i, version := range []string{"1.4", "1.42", "1.42", "1.4"} {
+		must.Value(l.Append(Record{Key: fmt.Append(nil, i%2), Time: at.Add(time.Duration(i) * time.Second),
+			Headers: []Header{{Key: []byte("version"), Value: []byte(version)}}}))
+	}
+	bad := []Header{{Key: []byte("version"), Value: []byte("1.42")}}
+	for want, q := range map[string]Query{
+		"[1 2]":     {Headers: bad},
+		"[0 2 3]":   {Headers: bad, Key: []byte("1"), Invert: true},
+		"[0]":       {Headers: bad, Invert: true, To: at.Add(3 * time.Second)},
+		"[0 1 2 3]": {Headers: []Header{{Key: []byte("version")}}, Producers: []int64{-1}},
+		"[]":        {Producers: []int64{5}},
+	} {
+		if got := fmt.Sprint(findOffsets(t, l, q)); got != want {
+			t.Errorf("%+v: got %s, want %s", q, got, want)
+		}
+	}
+	must.Succeed(t, checkpoint.WriteOffsets(fsys, "/logs/"+checkpoint.CleanerOffsetFile,
+		checkpoint.Offsets{{Topic: "t"}: 3}))
+	for ms, partial := range map[time.Duration]bool{2000: true, 2001: false} {
+		var last error
+		for _, err := range l.Find(t.Context(), Query{To: at.Add(ms * time.Millisecond)}) {
+			last = err
+		}
+		if errors.Is(last, ErrPartial) != partial {
+			t.Errorf("up to %d ms: got %v", ms, last)
+		}
 	}
 }

@@ -48,6 +48,7 @@ var clusterCommands = []clusterCommand{
 	{line: "log cat CLUSTER --topic orders --follow", output: "second", endless: true},
 	{line: "log export CLUSTER --topic orders -o DIR", output: "offsets 0 to 1"},
 	{line: "log find CLUSTER --topic orders --time 1000", output: "orders-0"},
+	{line: "log groups CLUSTER --topic orders --from 0", output: "readers has read", allBrokers: true},
 	{line: "log histogram CLUSTER --topic orders", output: "orders"},
 	{line: "log repair CLUSTER --config SERVER"},
 	{line: "log top CLUSTER --topic orders", output: "orders"},

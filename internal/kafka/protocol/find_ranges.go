@@ -99,12 +99,15 @@ type FindRangesResult struct {
 	IndexBytes, ScannedBytes int64
 	// Remote says that some ranges may be in object storage, so the client should fetch them on several connections.
 	Remote bool
+	// CleanedTo is the offset below which compaction may have replaced records. It is set only for an empty search, and
+	// only if the broker knows it.
+	CleanedTo *int64
 }
 
 // The tagged fields of the request and of a result.
 const (
-	tagScan, tagSkipMarkers    = 0, 1
-	tagScannedBytes, tagRemote = 0, 1
+	tagScan, tagSkipMarkers                  = 0, 1
+	tagScannedBytes, tagRemote, tagCleanedTo = 0, 1, 2
 )
 
 // Key returns [KeyFindRanges].
@@ -244,6 +247,9 @@ func (p *FindRangesResult) appendTo(dst []byte) []byte {
 	if p.Remote {
 		tags = append(tags, wire.Tag{Tag: tagRemote, Data: []byte{1}})
 	}
+	if p.CleanedTo != nil {
+		tags = append(tags, wire.Tag{Tag: tagCleanedTo, Data: wire.AppendInt64(nil, *p.CleanedTo)})
+	}
 	return wire.AppendTags(dst, tags...)
 }
 
@@ -272,6 +278,8 @@ func readFindRangesResult(r *reader) FindRangesResult {
 			p.ScannedBytes = v.Int64()
 		case tagRemote:
 			p.Remote = v.Bool()
+		case tagCleanedTo:
+			p.CleanedTo = new(v.Int64())
 		default:
 			return false
 		}

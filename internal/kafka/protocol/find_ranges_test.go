@@ -18,7 +18,8 @@ var (
 	someSearch = FindRangesRequest{TimeoutMs: 1, Earliest: 2, Latest: 3, Keys: [][]byte{[]byte("k"), {}},
 		Partitions: []FindRangesPartition{{"t", kafka.UUID{15: 4}, 5, 6, 7, 8}}}
 	someRanges = FindRangesResponse{ThrottleMs: 1,
-		Partitions: []FindRangesResult{{2, 3, 4, 5, []OffsetRange{{12, 13, 14}}, 6, 7, 8, 9, 10, 11, 0, false}}}
+		Partitions: []FindRangesResult{{2, 3, 4, 5, []OffsetRange{{12, 13, 14}}, 6, 7, 8, 9, 10, 11, 0, false,
+			nil}}}
 )
 
 // Tools and brokers of different releases talk to each other, so the bytes must stay.

@@ -5,6 +5,7 @@ import (
 	"unsafe"
 
 	"tidemark/internal/offline/schemas"
+	recordfilter "tidemark/internal/storage/search/filter"
 	"tidemark/record"
 )
 
@@ -99,7 +100,7 @@ func (m *matches) Batch(h *record.Header, entry []byte, again bool) bool {
 	m.batch = h
 	m.kept = false
 	m.aborted = nil
-	if h.IsControl() && !m.control || !m.Invert && !m.allowsProducer(h) {
+	if h.IsControl() && !m.control || !m.Invert && !recordfilter.HasProducer(m.Producers, h) {
 		return false
 	}
 	if again || h.Codec() != record.None {

@@ -1,12 +1,12 @@
 package inspect
 
 import (
-	"bytes"
 	"cmp"
 	"slices"
 	"strings"
 
 	"tidemark/internal/offline/schemas"
+	recordfilter "tidemark/internal/storage/search/filter"
 	"tidemark/record"
 )
 
@@ -15,7 +15,7 @@ type Conditions struct {
 	WholeKey  *Term   // must equal the key; may be nil
 	Keys      []*Term // each must match the key
 	Greps     []*Term // each must match the key, the value or a header
-	Headers   []HeaderTerm
+	Headers   []recordfilter.Header
 	Producers []int64 // unless it is empty, the record must have one of these producer ids
 	// Invert selects the other records instead. It never selects one that might match if it could be decoded.
 	Invert bool
@@ -38,25 +38,15 @@ func (c *Conditions) terms() []*Term {
 	return all
 }
 
-func (c *Conditions) allowsProducer(h *record.Header) bool {
-	return len(c.Producers) == 0 || slices.Contains(c.Producers, h.ProducerID)
-}
-
-// A HeaderTerm matches a record that has a header with exactly its name and value.
-type HeaderTerm struct {
-	name   []byte
-	values [][]byte // any of them matches; nil matches every value
-}
-
-// NewHeaderTerm reads NAME=VALUE, or NAME for a header with any value. VALUE also stands for the binary data that the
+// ParseHeader reads NAME=VALUE, or NAME for a header with any value. VALUE also stands for the binary data that the
 // tools print as that text.
-func NewHeaderTerm(text string) HeaderTerm {
+func ParseHeader(text string) recordfilter.Header {
 	name, value, hasValue := strings.Cut(text, "=")
-	t := HeaderTerm{name: []byte(name)}
+	h := recordfilter.Header{Name: []byte(name)}
 	if hasValue {
-		t.values = headerValues(value)
+		h.Values = headerValues(value)
 	}
-	return t
+	return h
 }
 
 func headerValues(text string) [][]byte {
@@ -67,13 +57,6 @@ func headerValues(text string) [][]byte {
 		}
 	}
 	return values
-}
-
-func (t HeaderTerm) isIn(headers []record.RecordHeader) bool {
-	return slices.ContainsFunc(headers, func(h record.RecordHeader) bool {
-		equals := func(value []byte) bool { return h.Value != nil && bytes.Equal(value, h.Value) }
-		return bytes.Equal(t.name, h.Key) && (t.values == nil || slices.ContainsFunc(t.values, equals))
-	})
 }
 
 // A recordDecoder decodes the parts of a record that an evaluation needs. A result is nil unless the part has a schema.
@@ -102,8 +85,7 @@ func (c *Conditions) selects(e *evaluation) bool {
 // evaluate tests the cheap conditions first, and decodes a part only if the result still depends on it.
 func (c *Conditions) evaluate(e *evaluation, h *record.Header, r *record.Record, decoder recordDecoder) {
 	*e = evaluation{}
-	lacks := func(t HeaderTerm) bool { return !t.isIn(r.Headers) }
-	if !c.allowsProducer(h) || slices.ContainsFunc(c.Headers, lacks) {
+	if !recordfilter.HasProducer(c.Producers, h) || !recordfilter.HasHeaders(c.Headers, r) {
 		return
 	}
 	e.byKey.outcome = hit

@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tidemark/internal/base/await"
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
 	"tidemark/record"
@@ -37,9 +36,14 @@ func (w *TransactionWait) until(ended func() (bool, error)) error {
 		if done, err := ended(); done || err != nil {
 			return err
 		}
-		if w.failed.Load() || !await.Sleep(ctx, transactionPollInterval) {
+		if w.failed.Load() {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
 			w.failed.Store(true)
 			return w.ctx.Err()
+		case <-time.After(transactionPollInterval):
 		}
 	}
 }

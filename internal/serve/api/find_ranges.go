@@ -80,6 +80,9 @@ func (a *API) findRanges(c *call, request *protocol.FindRangesRequest) {
 		if p.partition, p.err = a.searchedPartition(c, in); p.err == nil {
 			s.searchLocal(p)
 		}
+		if p.err == nil && in.FromOffset == in.ToOffset {
+			p.result.CleanedTo = a.cleanedTo(p.partition)
+		}
 		remote = remote || p.remote
 	}
 	if !remote {
@@ -107,6 +110,17 @@ func (a *API) searchedPartition(c *call, in protocol.FindRangesPartition) (*repl
 		return nil, kerr.InconsistentTopicID
 	}
 	return p, err
+}
+
+// cleanedTo returns nil for a compacted topic that this broker has not cleaned, because it may have copied a compacted
+// log from another broker, or serve a backup.
+func (a *API) cleanedTo(p *replica.Partition) *int64 {
+	log, logErr := p.Log()
+	offset, err := a.Dirs.CleanedTo(p.Name())
+	if logErr != nil || err != nil || offset == 0 && (a.ReadOnly || log.Config().CleanupPolicy.Compact()) {
+		return nil
+	}
+	return &offset
 }
 
 func (s *rangeSearch) bytesRead() int64 { return s.indexBytes.Load() + s.scannedBytes.Load() }

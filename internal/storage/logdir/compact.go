@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/jobs/cleaner"
 )
@@ -57,4 +58,13 @@ func (m *Manager) sleep(ctx context.Context, d time.Duration) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// CleanedTo is [cleaner.Cleaner.CleanedTo] for the current log of a partition.
+func (m *Manager) CleanedTo(tp kafka.TopicPartition) (int64, error) {
+	d, found := m.DirectoryOf(tp)
+	if !found {
+		return 0, ErrUnknownPartition
+	}
+	return m.cleaner.CleanedTo(d.Path, tp)
 }

@@ -4,9 +4,12 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/search/filter"
 	"tidemark/record"
 )
 
@@ -103,7 +106,17 @@ func (p *Partition) CleanupPolicy() (compacts, known bool) {
 func (p *Partition) IsCompacted() bool { return p.newSession().cleanupPolicy().compacts }
 
 // CleanedTo returns the first offset that the cleaner has not seen, or -1 if the leader cannot tell.
-func (p *Partition) CleanedTo() (int64, error) { return -1, nil }
+func (p *Partition) CleanedTo() (int64, error) {
+	end := p.Info().End
+	found, err := p.newSession().candidates(scan.Query{Filter: filter.Offsets(end, end)})
+	if err == nil && found.CleanedTo != nil {
+		return *found.CleanedTo, nil
+	}
+	if isAny(err, errUnsupported, kerr.OffsetOutOfRange) {
+		err = nil
+	}
+	return -1, err
+}
 
 func (s session) cleanupPolicy() *cleanupPolicy {
 	c := s.cluster

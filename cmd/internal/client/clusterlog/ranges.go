@@ -101,7 +101,7 @@ func (b *broker) findRanges(calls []*call[scan.Query, protocol.FindRangesResult]
 		switch c.err = kerr.ErrorForCode(c.result.ErrorCode); {
 		case isAny(c.err, kerr.CorruptMessage, kerr.UnsupportedVersion, kerr.InvalidRequest):
 			c.err = errUnsupported
-		case c.err != nil || c.result.NextOffset > c.query.From:
+		case c.err != nil || c.result.NextOffset > c.query.From || c.query.From == c.query.To:
 		case c.result.HighWatermark <= c.query.From:
 			c.err = errLeaderBehind
 		default:

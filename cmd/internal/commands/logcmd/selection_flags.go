@@ -148,7 +148,7 @@ func (s *selectionFlags) conditions(warn func(string)) (c inspect.Conditions, er
 			return c, fmt.Errorf("--header %s: separate the name and the value with =, as in --header %s", shell.Quote(text),
 				shell.Quote(name+"="+value))
 		}
-		c.Headers = append(c.Headers, inspect.NewHeaderTerm(text))
+		c.Headers = append(c.Headers, inspect.ParseHeader(text))
 	}
 	return c, nil
 }

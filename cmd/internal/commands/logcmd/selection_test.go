@@ -274,6 +274,7 @@ func TestRangeThatCompactionHasPassedIsPartial(t *testing.T) {
 	must.Succeed(t, os.CopyFS(alone, os.DirFS(n.dir+"/customers-0")))
 	check(" --zone UTC "+alone, 60)
 	b = n.start()
+	check(" --zone UTC --bootstrap-server "+b.Addr(), 50)
 	hideFindRanges(b)
 	check(" --zone UTC --bootstrap-server "+b.Addr(), 60)
 }

@@ -66,6 +66,7 @@ type Cleaner struct {
 	uncleanable map[kafka.TopicPartition]UncleanablePartition
 	skipped     map[kafka.TopicPartition]skipReasons // segments that compaction skips
 	delayed     map[kafka.TopicPartition]bool        // see ExpiryDelayed
+	unfinished  map[kafka.TopicPartition]int64       // the end of a round that has begun, until one completes
 	stop        context.CancelFunc                   // stops the threads; nil if they are not running
 	ctx         context.Context                      // canceled by stop
 	idle        context.Context                      // idle threads sleep on it; a config change cancels it
@@ -101,6 +102,7 @@ func New(o Options) *Cleaner {
 		uncleanable: make(map[kafka.TopicPartition]UncleanablePartition),
 		skipped:     make(map[kafka.TopicPartition]skipReasons),
 		delayed:     make(map[kafka.TopicPartition]bool),
+		unfinished:  make(map[kafka.TopicPartition]int64),
 	}
 	c.checkpoints.fs = o.FS
 	c.checkpoints.logger = o.Logger
@@ -245,6 +247,7 @@ func (c *Cleaner) Forget(dir string, tps ...kafka.TopicPartition) {
 		delete(c.uncleanable, tp)
 		delete(c.skipped, tp)
 		delete(c.delayed, tp)
+		delete(c.unfinished, tp)
 	}
 	c.mu.Unlock()
 	c.updateCheckpoint(dir, func(all checkpoint.Offsets) {
@@ -269,6 +272,27 @@ func (c *Cleaner) Moved(tp kafka.TopicPartition, from, to string) {
 // FirstDirty returns a partition's entry in the checkpoint of a log directory, or false if it has none.
 func (c *Cleaner) FirstDirty(dir string, tp kafka.TopicPartition) (int64, bool, error) {
 	return c.checkpoints.get(dir, tp)
+}
+
+// CleanedTo returns the offset below which records may have replaced older ones, or 0. Unlike [Cleaner.FirstDirty], it
+// includes a round that has replaced only some of its segments.
+func (c *Cleaner) CleanedTo(dir string, tp kafka.TopicPartition) (int64, error) {
+	c.mu.Lock()
+	unfinished := c.unfinished[tp] // read first, because a round updates the checkpoint before it removes this entry
+	c.mu.Unlock()
+	checkpointed, _, err := c.checkpoints.get(dir, tp)
+	return max(unfinished, checkpointed), err
+}
+
+// noteUnfinished records the end of a round, or removes the entry if end is 0.
+func (c *Cleaner) noteUnfinished(tp kafka.TopicPartition, end int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if end == 0 {
+		delete(c.unfinished, tp)
+	} else {
+		c.unfinished[tp] = max(c.unfinished[tp], end)
+	}
 }
 
 // EditCheckpoint durably changes the checkpoint of a log directory. edit must not call the cleaner.

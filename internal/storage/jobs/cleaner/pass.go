@@ -144,6 +144,7 @@ func (c *Cleaner) clean(ctx context.Context, p *plan) bool {
 		options:     record.IterOptions{MaxBytes: c.o.MaxDecompressedBytes, Memory: c.o.Memory},
 		bufferBytes: max(cfg.IOBufferBytes/threads/2, 1),
 	}
+	c.noteUnfinished(p.Name, p.end)
 	end, err := r.run(c.o.Clock)
 	if !p.awaitsRepair() {
 		c.noteSkipped(p.Partition, r.skipped)
@@ -151,6 +152,7 @@ func (c *Cleaner) clean(ctx context.Context, p *plan) bool {
 	switch {
 	case err == nil:
 		c.updateCheckpoint(p.Dir, func(all checkpoint.Offsets) { all[p.Name] = end })
+		c.noteUnfinished(p.Name, 0)
 		c.noteDelayed(p.Name, r.filter.expiry.delayed)
 		c.metrics.add(&r.stats)
 		c.report(p, end, &r.stats)
