@@ -1,6 +1,7 @@
 package main
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,8 @@ import (
 	"tidemark/test/harness/must"
 	"tidemark/tidemarktest"
 )
+
+var newGroupHint = regexp.MustCompile(`tidemark: .*group .* yet.*\n`)
 
 func TestAdviceOnInputThatIsAccepted(t *testing.T) {
 	b := tidemarktest.Start(t, tidemarktest.Options{})
@@ -29,15 +32,12 @@ func TestAdviceOnInputThatIsAccepted(t *testing.T) {
 	)
 	for _, c := range []struct{ line, out, advice string }{
 		{reset + day + "18:30:00.000+05:30", "g t 0 0", ""},
-		{reset + day + "18:30:00.000+0530", "g t 0 1", `is read as 2020-12-24T13:30:00.000Z: "30" at its end is ignored; ` +
-			"you may mean --to-datetime 2020-12-24T13:00:00.000Z"},
-		{reset + day + "13:00:00.5Z", "g t 0 1", ".5 counts as 5 ms"},
-		{reset + day + "13:00:00.000", "g t 0 0", "not in local time"},
+		{reset + day + "18:30:00.000+0530", "g t 0 0", ""},
+		{reset + day + "13:00:00.5Z", "g t 0 1", ""},
+		{reset + day + "13:00:00.000", "g t 0 0", "for local time, give 2020-12-24T12:00:00.000Z"},
 		{reset + day + "14:00:00.000Z", "g t 0 2", "no record of t-0 is at or after 2020-12-24T14:00:00.000Z"},
-		{reset + day + "13:00Z", "", "give --to-datetime 2020-12-24T13:00:00.000Z"},
-		{reset + "--by-duration PT-2H", "g t 0 2", "in the future"},
-		{reset + "--to-offset 1608814800000", "g t 0 2", "is read as an offset"},
-		{streams + day + "18:30:00.000+0530", "Offset: 1", "is ignored"},
+		{reset + day + "13:00Z", "g t 0 0", ""},
+		{streams + day + "18:30:00.000+0530", "Offset: 0", ""},
 		{streams + day + "14:00:00.000Z", "Offset: 2", "no record of t-0"},
 		{"kafka-get-offsets --topic t --time 1608814800001", "t:0:1", ""},
 		{"kafka-get-offsets --topic t --time 1608814801", "t:0:0", "if seconds are meant"},
@@ -48,7 +48,7 @@ func TestAdviceOnInputThatIsAccepted(t *testing.T) {
 		now := func() time.Time { return time.Now().In(time.FixedZone("CET", 3600)) }
 		run(t.Context(), &cli.Env{Stdout: &out, Stderr: &errs, Now: now},
 			strings.Fields("tidemark "+c.line+" --bootstrap-server "+b.Addr()))
-		_, advice, advised := strings.Cut(errs.String(), "tidemark: ")
+		_, advice, advised := strings.Cut(newGroupHint.ReplaceAllString(errs.String(), ""), "tidemark: ")
 		if !strings.Contains(strings.Join(strings.Fields(out.String()), " "), c.out) || advised != (c.advice != "") ||
 			!strings.Contains(advice, c.advice) {
 			t.Errorf("%s:\n%s%s", c.line, &out, &errs)

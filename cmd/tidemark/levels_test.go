@@ -177,6 +177,9 @@ func TestLevelsOfKafka44(t *testing.T) {
 					return strings.Contains(s.line, "CONTROLLER") || strings.Contains(s.answer, "no longer registered")
 				})
 			}
+			for i := range steps { // unlike Kafka's tool, ours fails if it cannot make a change
+				steps[i].answer = strings.Replace(steps[i].answer, "API.\nexit status 0", "API.\nexit status 1", 1)
+			}
 			n.expect(t, steps, func(args []string) proc.Result { return ourTool(t, args...) })
 			stop()
 		})

@@ -9,7 +9,7 @@ import (
 )
 
 // ReadJSONFile reads the file given in an option. If the file is not valid JSON, it prints the position and the reason,
-// which Kafka's error omits.
+// which Kafka's error omits. It fails if text follows the first value, which Kafka's tools would use.
 func ReadJSONFile(env *Env, option *Option) (string, error) {
 	name, err := option.Value()
 	if err != nil {
@@ -22,8 +22,12 @@ func ReadJSONFile(env *Env, option *Option) (string, error) {
 	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal([]byte(text), new(json.RawMessage))); ok {
 		at := max(int(syntax.Offset)-1, 0)
 		line := text[strings.LastIndexByte(text[:at], '\n')+1 : at]
-		env.Advise("%s: line %d, column %d: %s", name, 1+strings.Count(text[:at], "\n"), 1+utf8.RuneCountInString(line),
-			jsonMistake(text, at, syntax))
+		position := fmt.Sprintf("%s: line %d, column %d", name, 1+strings.Count(text[:at], "\n"),
+			1+utf8.RuneCountInString(line))
+		if json.Valid([]byte(text[:at])) {
+			return "", BadArgument("%s: more text follows the first JSON value; keep only the value that you mean", position)
+		}
+		env.Advise("%s: %s", position, jsonMistake(text, at, syntax))
 	}
 	return text, nil
 }
@@ -33,8 +37,6 @@ func jsonMistake(text string, at int, syntax *json.SyntaxError) string {
 	switch c, _ := utf8.DecodeRuneInString(text[at:]); {
 	case strings.TrimSpace(text) == "":
 		return "the file is empty"
-	case json.Valid([]byte(text[:at])):
-		return "everything after the first JSON value is ignored"
 	case strings.ContainsRune("'“”„‘’", c):
 		return `JSON needs straight double quotes (")`
 	case c == '/' || c == '#':

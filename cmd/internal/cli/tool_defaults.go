@@ -69,6 +69,14 @@ func (e *Env) ClientSettings(name string) (Properties, error) {
 // ClientSettings is like [Env.ClientSettings] for the file in the option. Without the option, the result is empty.
 func (o *Option) ClientSettings(env *Env) (Properties, error) { return o.load(env.ClientSettings) }
 
+// GivenFile returns the name of the client config file in the option, or "" if the command line has none.
+func (o *Option) GivenFile() string {
+	if name, _ := o.Value(); name != defaultFile {
+		return name
+	}
+	return ""
+}
+
 func readToolFile(env *Env, name string, overrides Properties) (_ *toolFile, brokers string) {
 	file, err := clientfile.ReadForKafkaTool(name, overrides)
 	if unreadable, ok := errors.AsType[*fs.PathError](err); ok && unreadable.Path == name {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"testing"
 	"time"
 
@@ -44,6 +45,7 @@ type comparison struct {
 	kafka, tidemark *broker
 	dir             string // the value of DIR
 	freshNames      int
+	ownFiles        map[string]string // the texts of files in DIR that contain MINE, by name
 	kafkaFiles      map[string]string // the paths of the copies of Kafka's files, by placeholder
 
 	// mask removes what differs between two runs against the same broker.
@@ -168,6 +170,15 @@ func (c *comparison) compare(cmd command, reference func(command) output) output
 
 // difference runs the other three combinations of tool and broker, as far as they apply.
 func (c *comparison) difference(cmd command, want output) (text string) {
+	if cmd.rejects+cmd.accepts != "" {
+		return c.deliberateDifference(cmd)
+	}
+	if cmd.fails {
+		if want.Exit != 0 {
+			return "Kafka's tool fails too: remove the prefix\n"
+		}
+		want.Exit = 1
+	}
 	if !cmd.connects() || recording.Live && !cmd.native {
 		text = diff("Kafka's tool", "Tidemark's tool", want, c.output(cmd, tidemarkTool, c.kafka))
 	}
@@ -178,11 +189,36 @@ func (c *comparison) difference(cmd command, want output) (text string) {
 	if !cmd.native && (recording.Live || cmd.connects() && !cmd.readOnly()) {
 		theirs = c.output(cmd, kafkaTool, c.tidemark)
 	}
+	if cmd.fails {
+		theirs.Exit++
+	}
 	got := c.output(cmd, tidemarkTool, c.tidemark)
 	if !cmd.native && recording.Live {
 		text += diff("Kafka's tool against Tidemark", "Tidemark's tool", theirs, got)
 	}
 	return text + diff("Kafka", "Tidemark", c.acrossBrokers(cmd, want), c.acrossBrokers(cmd, got))
+}
+
+// deliberateDifference checks Tidemark's tool against the line's own expectation. Kafka's tool also runs against
+// Tidemark, so that the resources of both tools stay alike on both brokers.
+func (c *comparison) deliberateDifference(cmd command) (text string) {
+	c.run(cmd, kafkaTool, c.tidemark)
+	for _, b := range c.brokers() {
+		text += c.expectation(cmd, b)
+	}
+	return text
+}
+
+// expectation runs a line with "rejects" or "accepts", and describes an unexpected result.
+func (c *comparison) expectation(cmd command, b *broker) string {
+	status, pattern := 0, regexp.MustCompile(cmd.rejects+cmd.accepts)
+	if cmd.rejects != "" {
+		status = 1
+	}
+	if r := c.run(cmd, tidemarkTool, b); r.Exit != status || !pattern.MatchString(r.Stdout+r.Stderr) {
+		return fmt.Sprintf("against %s, want status %d and %q: %+v\n", b.Name, status, pattern, r)
+	}
+	return ""
 }
 
 // acrossBrokers returns the part of an output in which the two brokers must agree.

@@ -30,7 +30,7 @@ func TestConsumerGroupsTool(t *testing.T) {
 		awaitGroups(t, b, map[string]int{"live": 2, "static": 1}, "newer")
 	}}
 	c.writeFile("one.csv", "demo-b,0,2\ndemo-b,1,100\ndemo-a,0,0\n")
-	c.writeFile("own.csv", kafkaTool.mine+"-g,demo-b,0,2\n"+tidemarkTool.mine+"-g,demo-b,0,2\nother,demo-b,1,1\n")
+	c.ownFiles = map[string]string{"own.csv": "MINE-g,demo-b,0,2\nother,demo-b,1,1\n"}
 	c.writeFile("bad.csv", "demo-b,zero,2\n")
 	c.runScript("groups.tsv")
 }

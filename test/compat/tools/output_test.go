@@ -43,6 +43,7 @@ func (o output) sorted() output {
 var (
 	// frameOrAdvice matches Java's stack frames, and the advice that only Tidemark's tools give.
 	frameOrAdvice = regexp.MustCompile(`^\s+at |^\s+\.\.\. \d+ more|^tidemark: `)
+	undoCommand   = regexp.MustCompile(`(?m)^tidemark kafka-.*<<'EOF'\n(.*,.*\n)*EOF\n`)
 	usageStart    = regexp.MustCompile(`^Option {2,}Description`)
 	logTime       = regexp.MustCompile(`^\[\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3}\]`)
 	clientNumber  = regexp.MustCompile(`(console-consumer|adminclient|clientId=admin)-\d+`)

@@ -20,7 +20,7 @@ func (c *comparison) output(cmd command, tool tool, b *broker) output {
 	r := c.run(cmd, tool, b)
 	names := strings.NewReplacer(b.data, "DATA", c.dir, "DIR", kafkaTool.mine, "MINE", tidemarkTool.mine, "MINE")
 	for _, text := range []*string{&r.Stdout, &r.Stderr} {
-		*text = names.Replace(*text)
+		*text = names.Replace(undoCommand.ReplaceAllString(*text, ""))
 		if cmd.connects() {
 			*text = b.withStandardPorts(*text)
 		}
@@ -105,6 +105,9 @@ func (c *comparison) expand(cmd command, tool tool, b *broker) (args []string) {
 	fresh := fmt.Sprintf("fresh%04d", c.freshNames)
 	values := strings.NewReplacer("SECOND_HOST", b.secondAddr, "HOST", b.Addr, "CONTROLLER", b.ControllerAddr,
 		"DATA", b.data, "DIR", c.dir, "MINE", tool.mine, "FRESH", fresh)
+	for name, text := range c.ownFiles {
+		c.writeFile(name, values.Replace(text))
+	}
 	for _, arg := range cmd.args {
 		value := values.Replace(arg)
 		if text, ok := strings.CutPrefix(value, "FILE:"); ok {

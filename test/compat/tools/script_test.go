@@ -15,6 +15,9 @@
 //	native        the command works only once on a broker, so each tool runs only against its own broker
 //	similar       the two brokers may differ in numbers, in random IDs and in the order of lines
 //	each          the two brokers need only agree in the exit status
+//	fails         the output is the same, but Kafka's tool exits with 0 and Tidemark's with 1
+//	rejects 'RE'  Tidemark's tool differs on purpose: it exits with 1, and its output matches RE
+//	accepts 'RE'  the same with status 0
 //
 // With "similar" and "each", the two tools must still print the same for the same broker. The placeholders are:
 //
@@ -45,8 +48,8 @@ type command struct {
 	args  []string
 	stdin string
 
-	once, own, native, similar, each bool
-	until, awaited                   string
+	once, own, native, similar, each, fails bool
+	until, awaited, rejects, accepts        string
 }
 
 var (
@@ -71,12 +74,13 @@ func parse(line string) (c command) {
 	c.stdin = escapes.Replace(stdin)
 	words := word.FindAllString(strings.ReplaceAll(line, "ADDR", "--bootstrap-server HOST"), -1)
 	prefixes := map[string]*bool{"once": &c.once, "own": &c.own, "native": &c.native, "similar": &c.similar,
-		"each": &c.each}
+		"each": &c.each, "fails": &c.fails}
 	for ; prefixes[words[0]] != nil; words = words[1:] {
 		*prefixes[words[0]] = true
 	}
-	if words[0] == "until" {
-		c.until, words = strings.Trim(words[1], "'"), words[2:]
+	withText := map[string]*string{"until": &c.until, "rejects": &c.rejects, "accepts": &c.accepts}
+	if text := withText[words[0]]; text != nil {
+		*text, words = strings.Trim(words[1], "'"), words[2:]
 	}
 	c.text = strings.Join(words, " ")
 	for _, w := range words {

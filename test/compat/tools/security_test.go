@@ -30,13 +30,23 @@ func TestACLsTool(t *testing.T) {
 		return o
 	}
 	lines := readScript(t, "acls.tsv")
-	var want []output
-	for _, line := range lines {
-		want = append(want, recording.Value(t, c.recording, line, func() output { return run(line, kafkaTool, c.kafka) }))
+	want := make([]output, len(lines))
+	for i, line := range lines {
+		if !parse(line).once {
+			key := line[strings.Index(line, "kafka-acls"):]
+			want[i] = recording.Value(t, c.recording, key, func() output { return run(line, kafkaTool, c.kafka) })
+		}
 	}
 	compare := func(tool tool, b *broker) {
 		for i, line := range lines {
-			if d := diff("Kafka", tool.name+" against "+b.Name, want[i], run(line, tool, b)); d != "" {
+			cmd, got := parse(line), run(line, tool, b)
+			d := diff("Kafka", tool.name+" against "+b.Name, want[i], got)
+			if cmd.once { // makes the change of the line before it, which only Kafka's tool accepts
+				d = diff("success", tool.name, output{}, output{Exit: got.Exit})
+			} else if cmd.rejects != "" && !tool.java {
+				d = c.expectation(cmd, b)
+			}
+			if d != "" {
 				t.Errorf("%s\n%s", line, d)
 			}
 		}

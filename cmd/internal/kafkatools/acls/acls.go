@@ -52,7 +52,9 @@ func (c *command) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	c.warnIgnoredOptions(c.env, patternType)
+	if err := c.checkIgnoredOptions(c.env, patternType); err != nil {
+		return err
+	}
 	switch {
 	case c.add.Has():
 		return c.addACLs(ctx, patternType)
@@ -114,8 +116,12 @@ func (c *command) removeACLs(ctx context.Context, patternType auth.PatternType) 
 			if !input.Scan() {
 				return cli.Fail("java.io.EOFException", "No confirmation was given. Pass --force to remove without asking.")
 			}
-			if !strings.EqualFold(input.Text(), "y") {
+			switch answer := strings.ToLower(strings.TrimSpace(input.Text())); answer {
+			case "y", "yes":
+			case "n", "no":
 				continue
+			default: // Kafka's tool skips the resource, and exits with 0
+				return cli.BadArgument("The answer %q is neither y nor n. Pass --force to remove without asking.", answer)
 			}
 		}
 		removed, err := c.delete(ctx, r)

@@ -2,7 +2,6 @@ package acls
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"tidemark/cmd/internal/cli"
@@ -96,21 +95,29 @@ func usageErrorIf(wrong bool, message string) error {
 	return nil
 }
 
-// warnIgnoredOptions warns about options that Kafka's tool silently ignores, because the resulting ACLs are then
-// broader or narrower than the user expects.
-func (o *options) warnIgnoredOptions(env *cli.Env, kind auth.PatternType) {
-	warn := func(ignored bool, text string) {
-		if ignored {
-			fmt.Fprintln(env.Stderr, "tidemark: "+text)
-		}
+// checkIgnoredOptions rejects a change with an option that Kafka's tool ignores, because the change would then affect
+// other ACLs than the user meant. For --list it only warns.
+func (o *options) checkIgnoredOptions(env *cli.Env, kind auth.PatternType) error {
+	var text string
+	switch {
+	case o.allowHost.Has() && !o.allowed.Has():
+		text = "--allow-host has no effect without --allow-principal. To limit a --deny-principal to a host, use --deny-host."
+	case o.denyHost.Has() && !o.denied.Has():
+		text = "--deny-host has no effect without --deny-principal. To limit an --allow-principal to a host, use " +
+			"--allow-host."
+	case o.cluster.Has() && kind != auth.Literal:
+		text = "--cluster has no effect unless --resource-pattern-type is literal. Give it in a command of its own."
+	case o.remove.Has() && o.operation.Has() && !o.allowed.Has() && !o.denied.Has():
+		text = "--operation has no effect without a principal, so this would remove the ACLs of all operations. Add " +
+			"--allow-principal or --deny-principal."
+	default:
+		return nil
 	}
-	warn(o.allowHost.Has() && !o.allowed.Has(), "--allow-host has no effect without --allow-principal. A "+
-		"--deny-principal is denied from every host, unless --deny-host is given.")
-	warn(o.denyHost.Has() && !o.denied.Has(), "--deny-host has no effect without --deny-principal. An "+
-		"--allow-principal is allowed from every host, unless --allow-host is given.")
-	warn(o.cluster.Has() && kind != auth.Literal, "--cluster has no effect unless --resource-pattern-type is literal.")
-	warn(o.remove.Has() && o.operation.Has() && !o.allowed.Has() && !o.denied.Has(),
-		"--operation has no effect without a principal: this removes the ACLs of all operations.")
+	if o.add.Has() || o.remove.Has() {
+		return cli.BadArgument("%s", text)
+	}
+	env.Advise("%s", text)
+	return nil
 }
 
 func (o *options) clientSettings(env *cli.Env) (cli.Properties, error) {

@@ -7,6 +7,7 @@
 package admin
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -18,6 +19,9 @@ import (
 func finish(env *cli.Env, err error) int {
 	if err == nil {
 		return 0
+	}
+	if exit, ok := errors.AsType[*cli.Exit](err); ok {
+		return exit.Code
 	}
 	printFailure(env, cli.AsFailure(err))
 	return 1

@@ -144,7 +144,7 @@ func unregister(ctx context.Context, env *cli.Env, admin *cli.Admin, settings cl
 	response, err := cli.Send[*kmsg.UnregisterBrokerResponse](ctx, admin, "unregisterBroker", request)
 	if isUnsupported(err) {
 		fmt.Fprintln(env.Stdout, "The target cluster does not support the broker unregistration API.")
-		return nil
+		return &cli.Exit{Code: 1}
 	}
 	if err != nil {
 		return cli.ExecutionFailure(err)
@@ -198,6 +198,7 @@ func unregisterController(ctx context.Context, env *cli.Env, admin *cli.Admin, i
 	switch err := sendUnregisterController(ctx, env, admin, id); {
 	case isUnsupported(err):
 		fmt.Fprintln(env.Stdout, "The target cluster does not support the controller unregistration API.")
+		return &cli.Exit{Code: 1}
 	case err != nil:
 		return cli.ExecutionFailure(err)
 	default:

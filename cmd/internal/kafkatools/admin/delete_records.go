@@ -73,12 +73,13 @@ func deleteRecords(ctx context.Context, env *cli.Env, o *deleteRecordsOptions, a
 	fmt.Fprintln(env.Stdout, "Records delete operation completed:")
 	for _, d := range results {
 		if d.Err != nil {
+			err = &cli.Exit{Code: 1} // Kafka's tool exits with 0
 			fmt.Fprintf(env.Stdout, "partition: %s-%d\terror: %s\n", d.Topic, d.ID, d.Err.String())
 		} else {
 			fmt.Fprintf(env.Stdout, "partition: %s-%d\tlow_watermark: %d\n", d.Topic, d.ID, d.LowWatermark)
 		}
 	}
-	return nil
+	return err
 }
 
 // parseOffsets parses the text of --offset-json-file. It returns the partitions in the order in which Kafka's tool

@@ -151,7 +151,7 @@ func (c *groupsCommand) checkReset() error {
 	case c.groupType != shareGroups:
 	case !c.group.Has():
 		return cli.Usagef(takes + "the option: [group]")
-	case countGiven(c.topic, c.allTopics) == 0:
+	case countGiven(c.topic, c.allTopics, c.fromFile) == 0:
 		return cli.Usagef(takes + "one of these options: [all-topics], [topic]")
 	case countGiven(c.scenarios()...) == 0:
 		return cli.Usagef(takes + "one of these options: [to-datetime], [to-earliest], [to-latest]")

@@ -48,7 +48,7 @@ func (c *groupsCommand) deleteGroups(ctx context.Context) error {
 			cmp.Or(quoted(deleted), c.groupType.pick("", "", "''")), report)
 		return nil
 	}
-	c.printError("Deletion of some "+string(c.groupType)+" groups failed:", nil)
+	c.printErrorIf(!c.allAbsent(ctx, failed...), "Deletion of some "+string(c.groupType)+" groups failed:", nil)
 	if c.groupType == shareGroups && rejected > 0 {
 		hashOrderOfCopy(failed, rejected)
 	}
@@ -60,6 +60,19 @@ func (c *groupsCommand) deleteGroups(ctx context.Context) error {
 			c.groupType.pick("", "", "."), report)
 	}
 	return nil
+}
+
+// allAbsent reports whether no group of any type has one of these ids. That takes two requests, because a description
+// does not find a group of another type, and a list omits the groups that the user may not describe.
+func (c *groupsCommand) allAbsent(ctx context.Context, ids ...string) bool {
+	groups, errs := c.describeAll(ctx, ids)
+	for i, err := range errs {
+		if f := cli.AsFailure(err); f != nil && f.Code != codeGroupNotFound || f == nil && groups[i].state != "Dead" {
+			return false
+		}
+	}
+	listed, err := c.fetchAllGroups(ctx, nil, nil)
+	return err == nil && !slices.ContainsFunc(listed, func(g listedGroup) bool { return slices.Contains(ids, g.id) })
 }
 
 func quoted(ids []string) string {
@@ -142,14 +155,17 @@ func (c *groupsCommand) deleteGroupOffsets(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.printDeletion(id, overall)
+	c.printDeletion(ctx, id, overall)
 	c.printDeleted(append(outcomes, deleted...))
+	if len(missing) > 0 {
+		return &cli.Exit{Code: 1}
+	}
 	return nil
 }
 
 // deleteOffsetsOf deletes offsets, and returns an outcome for each partition. overall is the group-level error, or else
 // the first partition-level error.
-func (c *groupsCommand) deleteOffsetsOf(ctx context.Context, id string, partitions []cli.Partition,
+func (c *client) deleteOffsetsOf(ctx context.Context, id string, partitions []cli.Partition,
 ) (outcomes []deletedOffset, overall *cli.Failure, err error) {
 	request := kmsg.NewPtrOffsetDeleteRequest()
 	request.Group = id
@@ -165,7 +181,7 @@ func (c *groupsCommand) deleteOffsetsOf(ctx context.Context, id string, partitio
 		partition.Partition = p.ID
 		request.Topics[i].Partitions = append(request.Topics[i].Partitions, partition)
 	}
-	response, _, err := callCoordinator(ctx, &c.client, "deleteConsumerGroupOffsets", id, request,
+	response, _, err := callCoordinator(ctx, c, "deleteConsumerGroupOffsets", id, request,
 		func(r *kmsg.OffsetDeleteResponse) int16 { return r.ErrorCode })
 	if err != nil {
 		return nil, nil, err
@@ -205,7 +221,7 @@ func isGroupError(code int16) bool {
 }
 
 // printDeletion prints the overall result of the deletion.
-func (c *groupsCommand) printDeletion(id string, overall *cli.Failure) {
+func (c *groupsCommand) printDeletion(ctx context.Context, id string, overall *cli.Failure) {
 	const subscribed, topicForbidden = 86, 29
 	if overall == nil {
 		fmt.Fprintln(c.env.Stdout, "Request succeeded for deleting offsets from group "+id+".")
@@ -213,7 +229,7 @@ func (c *groupsCommand) printDeletion(id string, overall *cli.Failure) {
 	}
 	switch {
 	case isGroupError(overall.Code):
-		c.printError(overall.Message, nil)
+		c.printErrorIf(overall.Code != codeGroupNotFound || !c.allAbsent(ctx, id), overall.Message, nil)
 	case overall.Code == subscribed || overall.Code == topicForbidden || overall.Code == cli.CodeUnknownTopic:
 		c.printError("Encountered some partition-level error, see the follow-up details.", nil)
 	default:

@@ -67,6 +67,7 @@ const consumerGroupsLogger = "org.apache.kafka.tools.OffsetsUtils"
 type groupsCommand struct {
 	*groupsOptions
 	client
+	target     resetTarget
 	errorCount int // errors printed so far
 }
 
@@ -82,6 +83,9 @@ func (t groupType) run(ctx context.Context, env *cli.Env, args []string) int {
 	if err == nil {
 		err = c.finish(c.act(ctx))
 	}
+	if err == nil && c.changes() && c.errorCount > 0 { // Kafka's tools exit with 0
+		err = &cli.Exit{Code: 1}
+	}
 	return c.parser.Finish(env, err, func(f *cli.Failure) {
 		if t == streamsGroups {
 			fmt.Fprintln(env.Stderr, f.Message)
@@ -91,8 +95,11 @@ func (t groupType) run(ctx context.Context, env *cli.Env, args []string) int {
 	})
 }
 
-// finish reports a failure as Kafka does: on standard output, and with status 0 except for streams groups. For invalid
-// arguments it prints the usage.
+// changes reports whether the action changes groups, or previews a change.
+func (c *groupsCommand) changes() bool { return countGiven(c.reset, c.delete, c.deleteOffsets) > 0 }
+
+// finish reports a failure as Kafka does: on standard output, and with an exit status only for streams groups. For
+// invalid arguments it prints the usage.
 func (c *groupsCommand) finish(err error) error {
 	var exit *cli.Exit
 	var usage *cli.UsageError
@@ -111,10 +118,22 @@ func (c *groupsCommand) finish(err error) error {
 	return nil
 }
 
-// printError prints an error and its cause, if it has one.
+// printError prints an error and its cause, if it has one. The error makes a change fail.
 func (c *groupsCommand) printError(message string, f *cli.Failure) {
-	c.errorCount++
-	fmt.Fprintln(c.env.Stdout, "\nError: "+message)
+	c.printErrorIf(true, message, f)
+}
+
+// printErrorIf is like printError, but counts the error only if failed is set. Kafka's tools also report an error if
+// something that they should delete is already gone.
+func (c *groupsCommand) printErrorIf(failed bool, message string, f *cli.Failure) {
+	if failed {
+		c.errorCount++
+	}
+	out := c.env.Stdout
+	if c.export.Has() { // standard output must remain a valid plan
+		out = c.env.Stderr
+	}
+	fmt.Fprintln(out, "\nError: "+message)
 	if f != nil {
 		fmt.Fprint(c.env.Stderr, f.Trace())
 	}
@@ -126,7 +145,7 @@ func runtimeFailure(err error) error {
 	if cause == nil {
 		return nil
 	}
-	return &cli.Failure{Class: "java.lang.RuntimeException", Message: cause.String(), Cause: cause}
+	return &cli.Failure{Class: classRuntime, Message: cause.String(), Cause: cause}
 }
 
 func (c *groupsCommand) act(ctx context.Context) error {
@@ -184,6 +203,7 @@ func (c *groupsCommand) connect() error {
 		if settings, err = c.env.ClientSettings(file); err != nil {
 			return runtimeFailure(err)
 		}
+		c.configName = c.commandConfig.GivenFile()
 	}
 	brokers, err := c.bootstrap.Value()
 	if err != nil {
@@ -196,6 +216,7 @@ func (c *groupsCommand) connect() error {
 	settings["bootstrap.servers"] = brokers
 	settings["default.api.timeout.ms"] = fmt.Sprint(min(max(timeout, 0), math.MaxInt32))
 	c.settings = settings
+	c.needsAllOffsets = c.changes()
 	c.admin, err = cli.NewAdmin(c.env, settings)
 	return err
 }

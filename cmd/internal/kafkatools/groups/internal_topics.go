@@ -1,7 +1,6 @@
 package groups
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -35,7 +34,8 @@ func (c *client) sendDeleteTopics(ctx context.Context, names []string) ([]kmsg.D
 	return response.Topics, nil
 }
 
-// deleteInternal deletes topics. It returns those that could not be deleted, and the first error.
+// deleteInternal deletes topics. It returns those that could not be deleted, and the first error. A topic that
+// does not exist gives the error only if there is no other.
 func (c *client) deleteInternal(ctx context.Context, names []string) (remain []string, first *cli.Failure) {
 	if len(names) == 0 {
 		return nil, nil
@@ -47,7 +47,9 @@ func (c *client) deleteInternal(ctx context.Context, names []string) (remain []s
 	for _, t := range outcomes {
 		if f := cli.APIFailure(t.ErrorCode, t.ErrorMessage); f != nil {
 			remain = append(remain, cli.OrNull(t.Topic))
-			first = cmp.Or(first, f)
+			if first == nil || first.Code == cli.CodeUnknownTopic {
+				first = f
+			}
 		}
 	}
 	hashOrder(remain)
@@ -90,7 +92,7 @@ func (c *groupsCommand) deleteAfterReset(ctx context.Context, id string) {
 	switch _, f := c.deleteInternal(ctx, names); {
 	case f == nil:
 	case f.Code == cli.CodeUnknownTopic:
-		c.printError(failed+"because the topics do not exist.", nil)
+		c.printErrorIf(false, failed+"because the topics do not exist.", nil)
 	default:
 		c.printError(failed+"due to "+f.String(), cli.AsFailure(cli.ExecutionFailure(f)))
 	}
@@ -104,6 +106,9 @@ func (c *groupsCommand) deleteWithGroups(ctx context.Context, deleted []string, 
 		remain, f := c.deleteInternal(ctx, topics[id])
 		for _, name := range remain {
 			fmt.Fprintln(c.env.Stdout, "Failed to delete internal topic: "+name)
+		}
+		if f != nil && f.Code != cli.CodeUnknownTopic {
+			c.errorCount++
 		}
 		if f != nil {
 			failures += "* Internal topics of the streams group '" + id + "' could not be deleted due to: " + f.String() + "\n"

@@ -89,11 +89,10 @@ func (o *groupsOptions) addReset() {
 	o.execute = p.Flag("execute", "With --reset-offsets: change the offsets.")
 	o.export = exceptShare.Flag("export", "With --reset-offsets: show the new offsets as CSV, for --from-file.")
 	o.toOffset = exceptShare.Number("Long", "to-offset", "offset", "Reset to this offset.", "")
-	o.fromFile = exceptShare.Text("from-file", "path to CSV file",
-		"Reset to the offsets in a file: TOPIC,PARTITION,OFFSET, "+
-			"with several groups GROUP,TOPIC,PARTITION,OFFSET.")
-	o.toDatetime = p.Text("to-datetime", "datetime", "Reset to this time: YYYY-MM-DDThh:mm:ss.sss, "+
-		"in UTC unless a zone follows: Z, +hh or +hh:mm.")
+	o.fromFile = p.Text("from-file", "path to CSV file", "Reset to the offsets in a file, or with - in standard input: "+
+		"[GROUP,]TOPIC,PARTITION,OFFSET. The offset none deletes the current one.")
+	o.toDatetime = p.Text("to-datetime", "datetime", "Reset to this time, such as 2026-12-24T14:00:00+01:00. "+
+		"Without a zone it is in UTC.")
 	o.byDuration = exceptShare.Text("by-duration", "duration", "Reset to this long before now: PnDTnHnMnS.")
 	o.toEarliest = p.Flag("to-earliest", "Reset to the first offset.")
 	o.toLatest = p.Flag("to-latest", "Reset to the log end offset.")

@@ -19,6 +19,10 @@ type client struct {
 	env      *cli.Env
 	admin    *cli.Admin
 	settings cli.Properties
+	// configName is the client config file on the command line, if there is one.
+	configName string
+	// needsAllOffsets makes a request for a group's offsets fail if one of them is unreadable, instead of omitting it.
+	needsAllOffsets bool
 
 	checkedOffsets map[cli.OffsetResult]bool // see explainMarkers
 	checkedStarts  map[cli.Partition]bool    // see explainDeletedStart
@@ -319,6 +323,9 @@ func (c *client) committedOffsets(ctx context.Context, id string) ([]committedOf
 			continue
 		}
 		for _, p := range t.Partitions {
+			if p.ErrorCode != 0 && c.needsAllOffsets {
+				return nil, unreadableOffset(cli.Partition{Topic: topicName(t), ID: p.Partition}, p.ErrorCode)
+			}
 			if p.Offset >= 0 && p.ErrorCode == 0 {
 				all = append(all, committedOffset{cli.Partition{Topic: topicName(t), ID: p.Partition}, p.Offset, p.LeaderEpoch})
 			}
@@ -326,6 +333,12 @@ func (c *client) committedOffsets(ctx context.Context, id string) ([]committedOf
 	}
 	cli.HashOrderBy(all, 0, func(o committedOffset) uint32 { return o.Partition.Hash() })
 	return all, nil
+}
+
+func unreadableOffset(p cli.Partition, code int16) error {
+	f := cli.APIFailure(code, nil)
+	f.Message = "The group's offset in " + cli.PartitionName(p) + " cannot be read: " + f.Message
+	return f
 }
 
 // fetchedGroup returns the result for the single requested group, from any version of the response.

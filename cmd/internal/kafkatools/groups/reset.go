@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -28,91 +29,173 @@ type targetOffset struct {
 
 // resetPlan holds the new offsets of one group.
 type resetPlan struct {
-	group   string
-	offsets []targetOffset
+	group    string
+	offsets  []targetOffset
+	previous offsetMap // nil if the group is not reset
+	exists   bool
+}
+
+func (p resetPlan) partitions() []cli.Partition {
+	partitions := make([]cli.Partition, len(p.offsets))
+	for i, o := range p.offsets {
+		partitions[i] = partitionKey(o.Partition)
+	}
+	return partitions
+}
+
+// resetTarget holds the values of the scenarios that all groups share.
+type resetTarget struct {
+	timestamp int64     // of --to-datetime or --by-duration
+	file      *planFile // of --from-file
 }
 
 // resetOffsets resets each selected group, and prints the new offsets. A group that does not exist yet is reset too. An
-// active group gets an error message and an empty plan, and the other groups are still reset.
+// active group gets an error message and an empty plan, and the other groups are still reset. Any other mistake changes
+// nothing, because all plans are computed before the first commit.
 func (c *groupsCommand) resetOffsets(ctx context.Context) error {
 	ids, err := c.groupIDs(ctx)
+	if err == nil {
+		ids, err = c.readTarget(ctx, ids)
+	}
 	if err != nil {
 		return err
 	}
 	groups, errs := c.describeAll(ctx, ids)
 	plans := make([]resetPlan, len(groups))
 	for i, g := range groups {
-		plans[i].group = g.id
+		plans[i] = resetPlan{group: g.id, exists: errs[i] == nil}
 		if f := cli.AsFailure(errs[i]); f != nil && f.Code != codeGroupNotFound {
 			return runtimeFailure(cli.ExecutionFailure(f))
 		} else if f == nil && !g.inactive() {
 			c.printError("Assignments can only be reset if the group '"+g.id+"' is inactive, but the current state is "+
 				g.state+".", nil)
-			continue
-		}
-		errorCount := c.errorCount
-		if plans[i].offsets, err = c.resetGroup(ctx, g.id); err != nil {
+		} else if err := c.planGroup(ctx, &plans[i]); err != nil {
 			return err
 		}
-		// Unlike Kafka's tool, keep the internal topics if the offsets could not be reset.
-		if errs[i] == nil && c.errorCount == errorCount && c.execute.Has() {
-			c.deleteAfterReset(ctx, g.id)
+	}
+	for i, plan := range plans {
+		if err := c.carryOut(ctx, plan); err != nil {
+			if i > 0 {
+				c.printResult(plans[:i])
+				c.env.Advise("the reset stopped at the group %s; only the groups that are shown were reset", plan.group)
+			}
+			return err
 		}
 	}
-	cli.HashOrder(plans, 0, func(p resetPlan) string { return p.group })
-	if c.export.Has() {
-		c.exportPlans(plans)
-	} else {
-		c.printPlans(plans)
-	}
+	c.printResult(plans)
 	return nil
 }
 
-// resetGroup computes the new offsets of an inactive group, and commits them with --execute.
-func (c *groupsCommand) resetGroup(ctx context.Context, id string) ([]targetOffset, error) {
-	partitions, err := c.partitionsToReset(ctx, id)
+// readTarget sets c.target, and returns those of the selected groups to which it applies.
+func (c *groupsCommand) readTarget(ctx context.Context, ids []string) (_ []string, err error) {
+	if c.toDatetime.Has() || c.byDuration.Has() {
+		c.target.timestamp, err = c.timestamp(c.toDatetime, c.byDuration)
+	}
+	if !c.fromFile.Has() {
+		return ids, err
+	}
+	file, err := readPlanFile(c.env, c.fromFile, c.group.Values())
 	if err != nil {
+		return nil, runtimeFailure(err)
+	}
+	c.target.file = file
+	if err := file.requireGroups(ids, "name it with --group"); err != nil {
 		return nil, err
+	}
+	if c.topic.Has() && !c.allTopics.Has() {
+		partitions, err := c.selectedPartitions(ctx)
+		if err == nil {
+			err = file.requirePartitions(partitions, c.topic)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	var planned []string
+	for _, id := range ids {
+		if slices.ContainsFunc(file.rows, func(row planRow) bool { return row.group == id }) {
+			planned = append(planned, id)
+		} else if !c.allGroups.Has() {
+			return nil, cli.Fail(classRuntime, "No reset plan for group %s found in %s", id, file.name)
+		}
+	}
+	return planned, nil
+}
+
+// planGroup computes the new offsets of an inactive group.
+func (c *groupsCommand) planGroup(ctx context.Context, plan *resetPlan) error {
+	partitions, err := c.partitionsToReset(ctx, plan.group)
+	if err != nil {
+		return err
 	}
 	withLeaders, err := c.checkPartitions(ctx, partitions)
 	if err == nil && c.groupType == streamsGroups && c.topic.Has() && !c.allTopics.Has() {
-		withLeaders, err = c.requireOffsets(ctx, id, withLeaders)
-	}
-	if err != nil {
-		return nil, err
-	}
-	offsets, err := c.planOffsets(ctx, id, withLeaders)
-	if err != nil {
-		return offsets, err
-	}
-	if !c.execute.Has() || c.dryRun.Has() {
-		if !c.toCurrent.Has() { // --to-current keeps the offsets, so it has no effect to explain
-			c.explainEffect(ctx, id, offsets, c.offsetsBeforeReset(ctx, id))
+		withLeaders, err = c.requireOffsets(ctx, plan.group, withLeaders)
+		if err == nil && withLeaders == nil {
+			return nil
 		}
-		return offsets, nil
 	}
-	if c.groupType == shareGroups {
-		return offsets, c.setShareOffsets(ctx, id, offsets)
+	if err != nil {
+		return err
 	}
-	return offsets, c.setOffsets(ctx, id, offsets)
+	if plan.offsets, err = c.planOffsets(ctx, plan.group, withLeaders); err != nil {
+		return err
+	}
+	deletesTopics := plan.exists && countGiven(c.internalTopic, c.allInternalTopics) > 0
+	if len(partitions) == 0 && !c.allGroups.Has() && !deletesTopics {
+		return cli.Fail(classRuntime, "The group '%s' does not exist or has no offsets, so --%s selects nothing. Check its "+
+			"name with --list, or choose the topics with --%s.", plan.group, c.allTopics.Name, c.topic.Name)
+	}
+	plan.previous, err = c.offsetsBeforeReset(ctx, *plan)
+	return err
 }
 
-// partitionsToReset returns the partitions selected by --all-topics or --topic.
+// carryOut explains a plan, and commits it with --execute.
+func (c *groupsCommand) carryOut(ctx context.Context, plan resetPlan) (err error) {
+	if plan.previous == nil {
+		return nil // unlike Kafka's tool, this keeps the internal topics of a group whose offsets are not reset
+	}
+	if !plan.exists && len(plan.previous) == 0 {
+		c.env.Advise("there is no %s group %s yet, so the reset creates it", c.groupType, plan.group)
+	}
+	if !c.toCurrent.Has() { // --to-current keeps the offsets, so it has no effect to explain
+		c.explainEffect(ctx, plan)
+	}
+	if !c.execute.Has() {
+		return nil
+	}
+	c.explainUndo(c.groupType, plan)
+	if c.groupType == shareGroups {
+		return c.setShareOffsets(ctx, plan.group, plan.offsets)
+	}
+	if err = c.applyPlan(ctx, plan); err == nil && plan.exists {
+		c.deleteAfterReset(ctx, plan.group)
+	}
+	return err
+}
+
+// partitionsToReset returns the partitions selected by --from-file, --all-topics or --topic.
 func (c *groupsCommand) partitionsToReset(ctx context.Context, id string) ([]cli.Partition, error) {
 	switch {
+	case c.fromFile.Has():
+		_, partitions := c.target.file.offsetsOf(id)
+		return partitions, nil
 	case c.allTopics.Has() && (c.groupType != shareGroups || !c.topic.Has()):
 		return c.allPartitions(ctx, id)
 	case c.topic.Has():
-		partitions, missing, err := c.topicArguments(ctx)
-		if err == nil && len(missing) > 0 {
-			c.admin.SuggestTopic(ctx, missing[0])
-			err = cli.APIFailure(cli.CodeUnknownTopic, nil)
-		}
-		return partitions, err
-	case !c.fromFile.Has():
-		return nil, cli.Usagef("One of the reset scopes should be defined: --all-topics, --topic.")
+		return c.selectedPartitions(ctx)
 	}
-	return nil, nil
+	return nil, cli.Usagef("One of the reset scopes should be defined: --all-topics, --topic.")
+}
+
+// selectedPartitions returns the partitions of --topic, and fails if a topic does not exist.
+func (c *groupsCommand) selectedPartitions(ctx context.Context) ([]cli.Partition, error) {
+	partitions, missing, err := c.topicArguments(ctx)
+	if err == nil && len(missing) > 0 {
+		c.admin.SuggestTopic(ctx, missing[0])
+		err = cli.APIFailure(cli.CodeUnknownTopic, nil)
+	}
+	return partitions, err
 }
 
 // allPartitions returns the partitions in which a group has offsets. For a streams group, it includes only input
@@ -279,7 +362,6 @@ func (c *groupsCommand) planOffsets(ctx context.Context, id string, withLeaders 
 		if err != nil {
 			return nil, err
 		}
-		c.env.CheckNotTimestamp("--to-offset", offset, "an offset")
 		return c.inRange(ctx, withLeaders, func(cli.Partition) int64 { return offset })
 	case c.toEarliest.Has():
 		return c.offsetsAt(ctx, withLeaders, earliestOffset)
@@ -288,13 +370,9 @@ func (c *groupsCommand) planOffsets(ctx context.Context, id string, withLeaders 
 	case c.shiftBy.Has():
 		return c.shiftedOffsets(ctx, id, withLeaders)
 	case c.toDatetime.Has(), c.byDuration.Has():
-		timestamp, err := c.timestamp()
-		if err != nil {
-			return nil, err
-		}
-		return c.atTime(ctx, withLeaders, timestamp)
+		return c.offsetsAtTime(ctx, withLeaders)
 	case c.fromFile.Has():
-		return c.fromPlan(ctx, id)
+		return c.fromPlan(ctx, id, withLeaders)
 	case c.toCurrent.Has():
 		return c.current(ctx, id, withLeaders)
 	}
@@ -315,14 +393,15 @@ func hashOrdered(offsets []targetOffset) []targetOffset {
 func (c *groupsCommand) offsetsAt(ctx context.Context, withLeaders []cli.Partition, special int64,
 ) ([]targetOffset, error) {
 	found, err := c.logOffsets(ctx, withLeaders, special)
-	if err != nil {
-		return nil, err
-	}
-	offsets := make([]targetOffset, len(withLeaders))
-	for i, p := range withLeaders {
+	return targetsOf(withLeaders, found), err
+}
+
+func targetsOf(partitions []cli.Partition, found offsetMap) []targetOffset {
+	offsets := make([]targetOffset, len(partitions))
+	for i, p := range partitions {
 		offsets[i] = targetOffset{partitionKey(p), found[partitionKey(p)]}
 	}
-	return hashOrdered(offsets), nil
+	return hashOrdered(offsets)
 }
 
 // inRange returns the requested offsets, clamped to the range of each log.
@@ -339,6 +418,9 @@ func (c *groupsCommand) inRange(ctx context.Context, withLeaders []cli.Partition
 	hashOrdered(offsets)
 	for i := range offsets {
 		o := &offsets[i]
+		if err := checkNotTimestamp(o.Partition, o.offset, ends[o.Partition]); err != nil {
+			return nil, err
+		}
 		clampTo := func(what string, to int64) {
 			c.env.Log("WARN", consumerGroupsLogger, fmt.Sprintf("New offset (%d) is %s offset for topic partition %s. "+
 				"Value will be set to %d", o.offset, what, cli.PartitionName(o.Partition), to))
@@ -369,8 +451,11 @@ func (c *groupsCommand) shiftedOffsets(ctx context.Context, id string, withLeade
 				cli.PartitionName(p))
 		}
 	}
-	return c.inRange(ctx, withLeaders, func(p cli.Partition) int64 { return present[p] + by })
+	return c.inRange(ctx, withLeaders, func(p cli.Partition) int64 { return shifted(present[p], by) })
 }
+
+// shifted adds to an offset that is not negative. It saturates, because an overflow would replay the whole log.
+func shifted(offset, by int64) int64 { return offset + min(by, math.MaxInt64-offset) }
 
 // currentOffsets returns the committed offsets. For a streams group, it includes only the topics in its topology.
 func (c *groupsCommand) currentOffsets(ctx context.Context, id string) (offsetMap, error) {
@@ -388,43 +473,15 @@ func offsetsOf(committed []committedOffset, err error) (offsetMap, error) {
 	return present, err
 }
 
-// atTime returns the first offset at or after timestamp in each partition, or the log end offset if there is none.
-func (c *groupsCommand) atTime(ctx context.Context, withLeaders []cli.Partition, timestamp int64,
-) ([]targetOffset, error) {
-	found, err := c.logOffsets(ctx, withLeaders, timestamp)
-	if err != nil {
-		return nil, err
-	}
-	var unmatched []cli.Partition
-	for _, p := range withLeaders {
-		if found[partitionKey(p)] < 0 {
-			unmatched = append(unmatched, p)
+// offsetsAtTime returns the offsets for --to-datetime or --by-duration.
+func (c *groupsCommand) offsetsAtTime(ctx context.Context, withLeaders []cli.Partition) ([]targetOffset, error) {
+	found, err := c.atTime(ctx, withLeaders, c.target.timestamp, func(p cli.Partition) {
+		if !c.export.Has() {
+			fmt.Fprintf(c.env.Stdout, "\nWarn: Partition %d from topic %s is empty. Falling back to latest known offset.\n",
+				p.ID, p.Topic)
 		}
-	}
-	cli.HashOrderBy(unmatched, 0, cli.Partition.Hash)
-	for _, p := range unmatched {
-		fmt.Fprintf(c.env.Stdout, "\nWarn: Partition %d from topic %s is empty. Falling back to latest known offset.\n",
-			p.ID, p.Topic)
-	}
-	c.explainFallback(unmatched, timestamp)
-	c.explainDeletedStart(ctx, withLeaders, found, timestamp)
-	advice := resetByOffset
-	if c.groupType == shareGroups {
-		advice = resetOfShares
-	}
-	c.explainMarkers(ctx, withLeaders, found, timestamp, advice)
-	ends, err := c.logOffsets(ctx, unmatched, latestOffset)
-	if err != nil {
-		return nil, err
-	}
-	offsets := make([]targetOffset, len(withLeaders))
-	for i, p := range withLeaders {
-		offsets[i] = targetOffset{partitionKey(p), found[partitionKey(p)]}
-		if end, ok := ends[partitionKey(p)]; ok {
-			offsets[i].offset = end
-		}
-	}
-	return hashOrdered(offsets), nil
+	})
+	return targetsOf(withLeaders, found), err
 }
 
 // current keeps the committed offsets. A partition without one gets its log end offset.
@@ -446,30 +503,20 @@ func (c *groupsCommand) current(ctx context.Context, id string, withLeaders []cl
 	return hashOrdered(append(offsets, more...)), err
 }
 
-// fromPlan reads the offsets of a group from the file of --from-file.
-func (c *groupsCommand) fromPlan(ctx context.Context, id string) ([]targetOffset, error) {
-	plans, err := c.readPlans()
-	if err != nil {
-		return nil, err
-	}
-	plan, ok := plans[id]
-	if !ok {
-		c.printError("No reset plan for group "+id+" found", nil)
-		return nil, nil
-	}
-	requested := map[cli.Partition]int64{}
-	var partitions []cli.Partition
-	for _, o := range plan {
-		if _, seen := requested[o.Partition]; !seen {
-			partitions = append(partitions, o.Partition)
+// fromPlan returns the offsets of a group in the file of --from-file.
+func (c *groupsCommand) fromPlan(ctx context.Context, id string, withLeaders []cli.Partition) ([]targetOffset, error) {
+	requested, _ := c.target.file.offsetsOf(id)
+	var numbered []cli.Partition
+	var deletions []targetOffset
+	for _, p := range withLeaders {
+		if requested[partitionKey(p)] == noOffset {
+			deletions = append(deletions, targetOffset{partitionKey(p), noOffset})
+		} else {
+			numbered = append(numbered, p)
 		}
-		requested[o.Partition] = o.offset
 	}
-	withLeaders, err := c.leaders(ctx, partitions)
-	if err != nil {
-		return nil, err
-	}
-	return c.inRange(ctx, withLeaders, func(p cli.Partition) int64 { return requested[p] })
+	offsets, err := c.inRange(ctx, numbered, func(p cli.Partition) int64 { return requested[p] })
+	return hashOrdered(append(offsets, deletions...)), err
 }
 
 // setOffsets commits offsets on behalf of an inactive group.
@@ -539,6 +586,15 @@ func commitCode(r *kmsg.OffsetCommitResponse) int16 {
 	return 0
 }
 
+func (c *groupsCommand) printResult(plans []resetPlan) {
+	cli.HashOrder(plans, 0, func(p resetPlan) string { return p.group })
+	if c.export.Has() {
+		c.exportPlans(plans)
+	} else {
+		c.printPlans(plans)
+	}
+}
+
 func (c *groupsCommand) printPlans(plans []resetPlan) {
 	var group, topic columnWidth
 	for _, p := range plans {
@@ -560,7 +616,7 @@ func (c *groupsCommand) printPlans(plans []resetPlan) {
 	}
 	for _, p := range plans {
 		for _, o := range p.offsets {
-			line(p.group, o.Topic, strconv.Itoa(int(o.ID)), strconv.FormatInt(o.offset, 10))
+			line(p.group, o.Topic, strconv.Itoa(int(o.ID)), offsetText(o.offset))
 		}
 	}
 	fmt.Fprintln(c.env.Stdout)
@@ -573,17 +629,19 @@ func (c *groupsCommand) exportPlans(plans []resetPlan) {
 			if len(c.group.Values()) != 1 {
 				fmt.Fprint(cli.Unescaped(c.env.Stdout), csvField(p.group)+",")
 			}
-			fmt.Fprintf(c.env.Stdout, "%s,%d,%d\n", csvField(o.Topic), o.ID, o.offset)
+			fmt.Fprintf(c.env.Stdout, "%s,%d,%s\n", csvField(o.Topic), o.ID, offsetText(o.offset))
 		}
 	}
 	fmt.Fprintln(c.env.Stdout)
 }
 
 // csvField quotes a field where Kafka's CSV writer does: if it has more than 24 characters, or contains a character
-// that sorts before '-', such as a space, a quote or a comma.
+// that sorts before '-', such as a space, a quote or a comma. It also quotes other white space, which a reader would
+// trim.
 func csvField(s string) string {
 	const longest = 24
-	if len([]rune(s)) <= longest && !strings.ContainsFunc(s, func(r rune) bool { return r < '-' }) {
+	needsQuotes := func(r rune) bool { return r < '-' || unicode.IsSpace(r) }
+	if len([]rune(s)) <= longest && !strings.ContainsFunc(s, needsQuotes) {
 		return s
 	}
 	return `"` + strings.ReplaceAll(s, `"`, `""`) + `"`

@@ -26,6 +26,7 @@ func (m *movement) add(p cli.Partition, offsets int64) {
 type resetEffect struct {
 	replayed, skipped movement
 	uncommitted       []string // partitions in which the group has no offset yet
+	deleted           []string // partitions in which it will have none
 }
 
 // effectOf compares a plan with the current offsets. starts and ends are the bounds of the logs. It does not count the
@@ -36,6 +37,10 @@ func effectOf(plan []targetOffset, current, starts, ends offsetMap) (e resetEffe
 	for _, o := range plan {
 		p := partitionKey(o.Partition)
 		from, committed := current[p]
+		if o.offset == noOffset {
+			e.deleted = append(e.deleted, cli.PartitionName(p))
+			continue
+		}
 		if !committed || from < 0 {
 			e.uncommitted = append(e.uncommitted, cli.PartitionName(p))
 			continue
@@ -62,38 +67,39 @@ func (e resetEffect) String() string {
 	if len(e.uncommitted) > 0 {
 		text += "; it has no offset to compare with in " + human.ListFirst(e.uncommitted, maxNamed)
 	}
+	if len(e.deleted) > 0 {
+		text += "; auto.offset.reset decides where it starts in " + human.ListFirst(e.deleted, maxNamed)
+	}
 	return text
 }
 
 // explainEffect prints how many records a reset replays and skips. A failure does not affect the reset.
-func (c *client) explainEffect(ctx context.Context, group string, plan []targetOffset, current offsetMap) {
-	if len(plan) == 0 || len(current) == 0 {
+func (c *client) explainEffect(ctx context.Context, plan resetPlan) {
+	if len(plan.offsets) == 0 || len(plan.previous) == 0 {
 		return
 	}
-	partitions := make([]cli.Partition, len(plan))
-	for i, o := range plan {
-		partitions[i] = o.Partition
-	}
-	withLeaders, err := c.leaders(ctx, partitions)
+	withLeaders, err := c.leaders(ctx, plan.partitions())
 	if err != nil {
 		return
 	}
 	starts, ends, err := c.logRanges(ctx, withLeaders)
 	if err == nil {
-		c.env.Advise("with the new offsets, the group %s %v", group, effectOf(plan, current, starts, ends))
+		c.env.Advise("with the new offsets, the group %s %v", plan.group, effectOf(plan.offsets, plan.previous, starts, ends))
 	}
 }
 
-// offsetsBeforeReset returns where a group of any type would continue without the reset, or nil if that is unknown.
-func (c *groupsCommand) offsetsBeforeReset(ctx context.Context, id string) offsetMap {
-	if c.groupType != shareGroups {
-		present, _ := offsetsOf(c.committedOffsets(ctx, id))
-		return present
+// offsetsBeforeReset returns where a group of any type would continue without the reset.
+func (c *groupsCommand) offsetsBeforeReset(ctx context.Context, plan resetPlan) (offsetMap, error) {
+	switch {
+	case c.groupType != shareGroups:
+		return offsetsOf(c.committedOffsets(ctx, plan.group))
+	case !plan.exists:
+		return offsetMap{}, nil
 	}
-	shared, _ := c.shareOffsets(ctx, id)
+	shared, err := c.shareOffsets(ctx, plan.group)
 	present := offsetMap{}
 	for _, o := range shared {
 		present[partitionKey(o.Partition)] = o.start
 	}
-	return present
+	return present, err
 }

@@ -34,6 +34,8 @@ func startTrimmedTopic(t *testing.T) (*kadm.Client, string) {
 	return admin, "--dry-run --bootstrap-server " + b.Addr()
 }
 
+const newGroupHint = "tidemark: there is no consumer group g yet, so the reset creates it\n"
+
 func offsetsOfOut(byPartition ...int64) (offsets kadm.Offsets) {
 	for p, offset := range byPartition {
 		offsets.AddOffset("out", int32(p), offset, -1)
@@ -53,7 +55,7 @@ func TestResetExplainsADeletedStart(t *testing.T) {
 	var stderr strings.Builder
 	env := &cli.Env{Stdout: t.Output(), Stderr: &stderr, Now: time.Now}
 	status := Tool.Run(t.Context(), env, strings.Fields(reset+" --to-datetime 2026-01-01T04:30:00.000Z"))
-	if status != 0 || stderr.Len() > 0 {
+	if status != 0 || stderr.String() != newGroupHint {
 		t.Errorf("status %d: %s", status, &stderr)
 	}
 }

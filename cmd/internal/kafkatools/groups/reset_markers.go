@@ -22,20 +22,12 @@ const (
 	concurrentMarkerChecks = 64
 )
 
-// How to reset a group to the offsets that explainMarkers prints.
-const (
-	resetByOffset = "to skip the older records, reset with --to-offset, or with --from-file for several partitions"
-	resetOfShares = "a share group cannot be reset to an offset, so its consumers must skip the older records"
-)
-
 // explainMarkers warns if the lookup of the time ms has found a transaction marker that is followed by much older
 // records. A marker has the time at which its transaction ended, so it can match although the records after it are
-// older than ms, and the group would then read those records. advice says how to skip them.
+// older than ms, and the group would then read those records.
 //
 // It checks each result only once, however many groups are reset. A failure does not affect the reset.
-func (c *client) explainMarkers(ctx context.Context, withLeaders []cli.Partition, found offsetMap, ms int64,
-	advice string,
-) {
+func (c *client) explainMarkers(ctx context.Context, withLeaders []cli.Partition, found offsetMap, ms int64) {
 	if c.checkedOffsets == nil {
 		c.checkedOffsets = map[cli.OffsetResult]bool{}
 	}
@@ -82,7 +74,7 @@ func (c *client) explainMarkers(ctx context.Context, withLeaders []cli.Partition
 			"after them; use tidemark log find --time")
 	}
 	if reported {
-		c.env.Advise("%s", advice)
+		c.env.Advise("to skip the older records, reset with --from-file and the offsets of the matching records")
 	}
 }
 

@@ -48,7 +48,7 @@ func TestResetExplainsMarkers(t *testing.T) {
 		var stderr strings.Builder
 		env := &cli.Env{Stdout: t.Output(), Stderr: &stderr, Now: time.Now}
 		status := Tool.Run(t.Context(), env, strings.Fields(reset+" --by-duration "+duration))
-		if status != 0 || stderr.Len() > 0 || fetches.Load() != 1 {
+		if status != 0 || stderr.String() != newGroupHint || fetches.Load() != 1 {
 			t.Errorf("%s: status %d after %d fetches: %s", duration, status, fetches.Load(), &stderr)
 		}
 	}

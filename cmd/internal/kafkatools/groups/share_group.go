@@ -59,6 +59,8 @@ func (c *client) shareOffsets(ctx context.Context, id string) (all []shareOffset
 		for _, p := range t.Partitions {
 			partition := cli.Partition{Topic: t.Topic, ID: p.Partition}
 			switch {
+			case p.ErrorCode != 0 && c.needsAllOffsets:
+				return nil, unreadableOffset(partition, p.ErrorCode)
 			case p.ErrorCode != 0:
 				c.env.Log("WARN", "org.apache.kafka.clients.admin.internals.ListShareGroupOffsetsHandler",
 					fmt.Sprintf("[AdminClient clientId=adminclient-1] Skipping return offset for %s due to error %d: %s.",
@@ -134,6 +136,7 @@ func (c *groupsCommand) resetShare(ctx context.Context) error {
 		return err
 	}
 	g, err := c.describeShare(ctx, id)
+	plan := resetPlan{group: id, exists: err == nil}
 	if err == nil && !g.inactive() {
 		err = cli.BadArgument("Share group '%s' is not empty.", id)
 	}
@@ -141,15 +144,22 @@ func (c *groupsCommand) resetShare(ctx context.Context) error {
 		fmt.Fprintln(c.env.Stderr, f.Message)
 		return &cli.Exit{Code: 1}
 	}
-	offsets, err := c.resetGroup(ctx, id)
-	if err == nil {
-		c.printPlans([]resetPlan{{id, offsets}})
+	if _, err := c.readTarget(ctx, []string{id}); err != nil {
+		return err
 	}
-	return err
+	if err := c.planGroup(ctx, &plan); err != nil {
+		return err
+	}
+	if err := c.carryOut(ctx, plan); err != nil {
+		return err
+	}
+	c.printPlans([]resetPlan{plan})
+	return nil
 }
 
 // setShareOffsets sets the start offsets of a share group. A group-level error counts as a failure of every partition.
-// Otherwise the error has the code of the first partition that failed.
+// Otherwise the error has the code of the first partition that failed. noOffset is also the protocol's start offset for
+// a partition that the group has not read yet.
 func (c *client) setShareOffsets(ctx context.Context, id string, offsets []targetOffset) error {
 	request := kmsg.NewPtrAlterShareGroupOffsetsRequest()
 	request.GroupID = id
@@ -205,6 +215,7 @@ func (c *groupsCommand) deleteShareOffsets(ctx context.Context) error {
 		err = groupFailure(response.ErrorCode, response.ErrorMessage)
 	}
 	var first *cli.Failure
+	failed := false
 	var rows [][]string
 	for _, topic := range topics {
 		f := cli.AsFailure(err)
@@ -214,6 +225,7 @@ func (c *groupsCommand) deleteShareOffsets(ctx context.Context) error {
 		}
 		if f != nil {
 			first = cmp.Or(first, f)
+			failed = failed || !c.alreadyDeleted(ctx, request.GroupID, topic, f)
 			status = "Error: " + f.Message
 		}
 		rows = append(rows, []string{topic, status})
@@ -221,12 +233,24 @@ func (c *groupsCommand) deleteShareOffsets(ctx context.Context) error {
 	switch {
 	case first == nil || first.Code == kerr.TopicAuthorizationFailed.Code || first.Code == cli.CodeUnknownTopic:
 	case isGroupError(first.Code):
-		c.printError(first.Message, nil)
+		c.printErrorIf(failed, first.Message, nil)
 	default:
 		c.printError("Encounter some unknown error: "+first.String(), nil)
 	}
 	c.printTable(rows, growingColumn("TOPIC"), fixedColumn("STATUS", 0))
+	if failed {
+		return &cli.Exit{Code: 1}
+	}
 	return nil
+}
+
+// alreadyDeleted reports whether f only means that a share group has no offsets in an existing topic.
+func (c *groupsCommand) alreadyDeleted(ctx context.Context, id, topic string, f *cli.Failure) bool {
+	if f.Code == cli.CodeUnknownTopic {
+		names, _ := c.admin.TopicNames(ctx, false)
+		return slices.Contains(names, topic)
+	}
+	return f.Code == codeGroupNotFound && c.allAbsent(ctx, id)
 }
 
 func deletedTopicFailure(r *kmsg.DeleteShareGroupOffsetsResponse, topic string) *cli.Failure {

@@ -58,6 +58,8 @@ func (s *streamsReset) connect() (err error) {
 	if r.Err != nil {
 		return r.Err
 	}
+	s.configName = file.GivenFile()
+	s.needsAllOffsets = true
 	s.admin, err = cli.NewAdmin(s.env, s.settings)
 	return err
 }
@@ -119,7 +121,7 @@ func (s *streamsReset) deleteTopics(ctx context.Context, names []string) error {
 	for _, t := range outcomes {
 		if rejected := cli.ExecutionFailure(groupFailure(t.ErrorCode, t.ErrorMessage)); rejected != nil {
 			fmt.Fprintf(s.env.Stderr, "ERROR: deleting topic %s\n%s", cli.OrNull(t.Topic), cli.AsFailure(rejected).Trace())
-			err = cli.Fail("java.lang.RuntimeException", "Encountered an error deleting one or more topics")
+			err = cli.Fail(classRuntime, "Encountered an error deleting one or more topics")
 		}
 	}
 	return err

@@ -37,7 +37,7 @@ func TestRejectedStreamsResetKeepsTopics(t *testing.T) {
 	}
 	reset := line + "--reset-offsets --to-earliest --execute "
 	const deletion = " --delete-internal-topic app-changelog"
-	clitest.Expect(t, StreamsTool, reset+"--input-topic t"+deletion, 0, "not part of the group")
+	clitest.Expect(t, StreamsTool, reset+"--input-topic t"+deletion, 1, "not part of the group")
 	clitest.Expect(t, Tool, "--bootstrap-server "+addr+" --group other --reset-offsets --to-latest --dry-run "+
 		"--topic app-changelog", 0, "app-changelog 0 1")
 	clitest.Expect(t, StreamsTool, reset+"--all-input-topics --delete-all-internal-topics", 0, "NEW-OFFSET")

@@ -31,7 +31,7 @@ func (s *streamsReset) resetOffsets(ctx context.Context) error {
 			return err
 		}
 		for _, p := range input {
-			s.say("Topic: %s Partition: %d Offset: %d", p.Topic, p.ID, offsets[partitionKey(p)])
+			s.say("Topic: %s Partition: %d Offset: %s", p.Topic, p.ID, offsetText(offsets[partitionKey(p)]))
 			plan = append(plan, targetOffset{p, offsets[partitionKey(p)]})
 		}
 	}
@@ -46,14 +46,27 @@ func (s *streamsReset) resetOffsets(ctx context.Context) error {
 			plan = append(plan, targetOffset{p, ends[partitionKey(p)]})
 		}
 	}
-	if s.dryRun.Has() {
-		present, _ := offsetsOf(s.committedOffsets(ctx, s.group))
-		s.explainEffect(ctx, s.group, plan, present)
-	} else if err := s.setOffsets(ctx, s.group, plan); err != nil {
+	if err := s.carryOut(ctx, resetPlan{group: s.group, offsets: plan}); err != nil {
 		return err
 	}
 	s.say("Done.")
 	return nil
+}
+
+// carryOut explains a plan, and commits it unless this is a dry run.
+func (s *streamsReset) carryOut(ctx context.Context, plan resetPlan) (err error) {
+	if plan.previous, err = offsetsOf(s.committedOffsets(ctx, s.group)); err != nil {
+		return err
+	}
+	if len(plan.previous) == 0 {
+		s.env.Advise("the group %s has no offsets yet; if the application has run before, check --application-id", s.group)
+	}
+	s.explainEffect(ctx, plan)
+	if s.dryRun.Has() {
+		return nil
+	}
+	s.explainUndo(consumerGroups, plan)
+	return s.applyPlan(ctx, plan)
 }
 
 func (s *streamsReset) announceTopics() {
@@ -105,7 +118,7 @@ func (s *streamsReset) inputOffsets(ctx context.Context, partitions []cli.Partit
 		}
 		return s.shiftedOffsets(ctx, partitions, positions, s.shiftBy)
 	case s.toDatetime.Has(), s.byDuration.Has():
-		timestamp, err := s.timestamp()
+		timestamp, err := s.timestamp(s.toDatetime, s.byDuration)
 		if err != nil {
 			return nil, err
 		}
@@ -114,66 +127,37 @@ func (s *streamsReset) inputOffsets(ctx context.Context, partitions []cli.Partit
 				p.ID, p.Topic)
 		})
 	case s.fromFile.Has():
-		plan, err := s.readPlan(partitions)
-		if err != nil {
-			return nil, err
-		}
-		return s.withinLog(ctx, partitions, plan)
+		return s.fromPlan(ctx, partitions)
 	case s.toLatest.Has():
 		return s.logOffsets(ctx, partitions, latestOffset)
 	}
 	return s.logOffsets(ctx, partitions, earliestOffset)
 }
 
-// parseFailed reports that a time or a reset plan could not be parsed.
-func (s *streamsReset) parseFailed(err error) error {
+// fromPlan returns the offsets in the file of --from-file, which must have one for exactly these partitions.
+func (s *streamsReset) fromPlan(ctx context.Context, partitions []cli.Partition) (offsetMap, error) {
+	file, err := readPlanFile(s.env, s.fromFile, []string{s.group})
 	if err != nil {
 		fmt.Fprintln(s.env.Stderr, "ERROR: Resetting offsets failed.")
-	}
-	return err
-}
-
-func (s *streamsReset) timestamp() (int64, error) {
-	var r cli.OptionReader
-	datetime, duration := r.Text(s.toDatetime), r.Text(s.byDuration)
-	switch {
-	case r.Err != nil:
-		return 0, r.Err
-	case s.byDuration.Has():
-		return s.timeAgo(duration)
-	}
-	ms, err := s.datetime(datetime)
-	return ms, s.parseFailed(err)
-}
-
-// atTime looks up offsets by timestamp. If a partition has no match, it calls atEnd and uses the log end offset.
-func (s *streamsReset) atTime(ctx context.Context, partitions []cli.Partition, timestamp int64,
-	atEnd func(cli.Partition),
-) (offsetMap, error) {
-	if timestamp < 0 {
-		return nil, cli.BadArgument("The target time for partition %s is %d. The target time cannot be negative.",
-			cli.PartitionName(partitions[0]), timestamp)
-	}
-	ends, err := s.logOffsets(ctx, partitions, latestOffset)
-	if err != nil {
 		return nil, err
 	}
-	offsets, err := s.logOffsets(ctx, partitions, timestamp)
-	if err != nil {
+	if err := file.requireGroups([]string{s.group}, "change --application-id"); err != nil {
 		return nil, err
 	}
-	s.explainMarkers(ctx, partitions, offsets, timestamp, resetByOffset)
-	var unmatched []cli.Partition
+	offsets, _ := file.offsetsOf(s.group)
+	var numbered []cli.Partition
 	for _, p := range partitions {
-		if offsets[partitionKey(p)] < 0 {
-			offsets[partitionKey(p)] = ends[partitionKey(p)]
-			atEnd(p)
-			unmatched = append(unmatched, p)
+		if offset, ok := offsets[partitionKey(p)]; !ok {
+			return nil, cli.BadArgument("%s has no offset for %s. It needs a line for every partition of the input topics.",
+				file.name, cli.PartitionName(p))
+		} else if offset != noOffset {
+			numbered = append(numbered, p)
 		}
 	}
-	s.explainFallback(unmatched, timestamp)
-	s.explainDeletedStart(ctx, partitions, offsets, timestamp)
-	return offsets, nil
+	if err := file.requirePartitions(partitions, s.input); err != nil {
+		return nil, err
+	}
+	return s.withinLog(ctx, numbered, offsets)
 }
 
 // positions returns where a consumer of the group would start: at its committed offsets, or by auto.offset.reset.
@@ -216,9 +200,8 @@ func (s *streamsReset) shiftedOffsets(ctx context.Context, partitions []cli.Part
 	if err != nil {
 		return nil, err
 	}
-	s.env.CheckNotTimestamp("--"+by.Name, n, "an offset")
 	for _, p := range partitions {
-		offsets[partitionKey(p)] += n
+		offsets[partitionKey(p)] = shifted(offsets[partitionKey(p)], n)
 	}
 	partitions = slices.Clone(partitions)
 	cli.HashOrderBy(partitions, len(partitions), cli.Partition.Hash)
@@ -237,7 +220,11 @@ func (s *streamsReset) withinLog(ctx context.Context, partitions []cli.Partition
 		return nil, err
 	}
 	for _, p := range partitions {
-		switch p = partitionKey(p); {
+		p = partitionKey(p)
+		if err := checkNotTimestamp(p, offsets[p], ends[p]); err != nil {
+			return nil, err
+		}
+		switch {
 		case offsets[p] >= ends[p]:
 			s.say("New offset (%d) is higher than latest offset. Value will be set to %d", offsets[p], ends[p])
 			offsets[p] = ends[p]

@@ -77,5 +77,8 @@ func (o *streamsOptions) parse(env *cli.Env, args []string) error {
 			return err
 		}
 	}
+	if countGiven(targets...) > 0 && !o.input.Has() { // Kafka's tool would delete the internal topics, and reset nothing
+		return cli.Usagef("A new position applies only to input topics. Name them with --input-topics.")
+	}
 	return cli.Forbid(o.configFile, o.commandConfig)
 }

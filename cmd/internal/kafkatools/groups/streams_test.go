@@ -27,9 +27,9 @@ func TestStreamsPlans(t *testing.T) {
 		"\xff\xfet\x00,\x000\x00,\x001\x00"} {
 		expect(plan, 0, "Topic: t Partition: 0 Offset: 1")
 	}
-	expect("t,0,1\nt;0;1", 1, "line 2: write topic, partition and offset with commas")
+	expect("t,0,1\nt;0;1", 1, "line 2: separate the columns with commas")
 	expect("t,1,1", 1, "has no offset for t-0")
-	expect("t,0,1\nu,0,1", 1, "do not have: u-0")
+	expect("t,0,1\nu,0,1", 1, "line 2: --input-topics does not select u-0")
 	clitest.Expect(t, AllTypesTool, "--list --bootstrap-server "+addr, 0, "PROTOCOL app Classic")
 }
 

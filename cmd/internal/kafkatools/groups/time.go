@@ -1,9 +1,10 @@
 package groups
 
 import (
-	"fmt"
-	"strconv"
-	"strings"
+	"cmp"
+	"context"
+	"errors"
+	"slices"
 	"time"
 
 	"tidemark/cmd/internal/cli"
@@ -11,69 +12,87 @@ import (
 	"tidemark/internal/java/javaduration"
 )
 
+const (
+	classParse   = "java.text.ParseException"
+	classRuntime = "java.lang.RuntimeException"
+
+	// maxClockSkew is how far the time of a reset may be ahead of this machine's clock.
+	maxClockSkew = time.Minute
+)
+
 // timestamp returns the time given by --to-datetime or --by-duration, in milliseconds.
-func (c *groupsCommand) timestamp() (int64, error) {
-	if c.toDatetime.Has() {
-		if len(c.toDatetime.Values()) > 1 {
-			c.env.Advise("--to-datetime takes one value, so only the first one is used")
-		}
-		ms, err := c.datetime(c.toDatetime.Values()[0])
-		return ms, runtimeFailure(err)
+func (c *client) timestamp(datetime, duration *cli.Option) (int64, error) {
+	var r cli.OptionReader
+	datetimeText, durationText := r.Text(datetime), r.Text(duration)
+	switch {
+	case r.Err != nil:
+		return 0, r.Err
+	case duration.Has():
+		return c.timeAgo(durationText)
 	}
-	text, err := c.byDuration.Value()
-	if err != nil {
-		return 0, err
-	}
-	return c.timeAgo(text)
+	return c.datetime(datetimeText)
 }
 
-// datetime reads the value of --to-datetime. It explains the format if the text is malformed, and the result if the
-// user may have meant another time.
+// datetime reads the value of --to-datetime as "tidemark log" does, but rejects a time about which the parser warns. As
+// in Kafka, the default zone is UTC.
 func (c *client) datetime(text string) (int64, error) {
-	ms, err := parseDatetime(text)
-	if err != nil {
-		c.env.Advise("--to-datetime takes a time like 2026-12-24T14:00:00.000, with milliseconds. " +
-			"Without a zone at its end (Z, +01 or +01:00) it is in UTC.")
-		if meant, ok := c.intendedTime(text); ok {
-			c.env.Advise("for %q, give --to-datetime %s", text, formatUTC(meant))
-		}
-		return 0, err
+	now := c.env.Now()
+	var doubt error
+	ms, err := human.ParseTime(text, time.UTC, now, func(warning string) { doubt = errors.New(warning) })
+	if err == nil && ms < 0 { // ListOffsets has special meanings for negative timestamps
+		err = errors.New("the time is before 1970")
 	}
-	if reasons := datetimePitfalls(text, time.UnixMilli(ms).In(c.env.Now().Location())); reasons != nil {
-		if meant, ok := c.intendedTime(text); ok && meant != ms {
-			reasons = append(reasons, "you may mean --to-datetime "+formatUTC(meant))
-		}
-		c.env.Advise("--to-datetime %s is read as %s: %s", text, formatUTC(ms), strings.Join(reasons, "; "))
+	if err := cmp.Or(err, doubt); err != nil {
+		return 0, cli.Fail(classParse, "%v; --to-datetime takes a time like 2026-12-24T14:00:00Z", err)
+	}
+	if local, err := human.ParseTime(text, now.Location(), now, func(string) {}); err == nil && local != ms {
+		c.env.Advise("--to-datetime %s is read as UTC; for local time, give %s", text, formatUTC(local))
 	}
 	return ms, nil
 }
 
-// intendedTime parses text as "tidemark log" does. It fails on any warning, so that no doubtful time is suggested.
-func (c *client) intendedTime(text string) (ms int64, ok bool) {
-	now := c.env.Now()
-	warned := false
-	ms, err := human.ParseTime(text, now.Location(), now, func(string) { warned = true })
-	return ms, err == nil && !warned
+// timeAgo reads the value of --by-duration.
+func (c *client) timeAgo(text string) (int64, error) {
+	d, ok := javaduration.Parse(text)
+	if !ok {
+		return 0, cli.Fail("java.time.format.DateTimeParseException", "Text cannot be parsed to a Duration")
+	}
+	return max(0, c.env.Now().Add(-d).UnixMilli()), nil
 }
 
-// datetimePitfalls lists the surprising ways in which Kafka parses a valid datetime. t is the result in local time.
-func datetimePitfalls(text string, t time.Time) (reasons []string) {
-	// The appended Z is part of the match only if the text has no zone. So a match that is longer than the text means
-	// that the zone is missing, and a shorter one means that the end of the text is ignored.
-	parts := datetime().FindStringSubmatch(text + "Z")
-	if len(parts[0]) < len(text) {
-		reasons = append(reasons, fmt.Sprintf("%q at its end is ignored", text[len(parts[0]):]))
+// atTime returns the first offset at or after timestamp in each partition. If there is none, it calls atEnd and uses
+// the end of the log. It gets the ends first and never goes past them, so that no record that arrives meanwhile is
+// skipped.
+func (c *client) atTime(ctx context.Context, withLeaders []cli.Partition, timestamp int64, atEnd func(cli.Partition),
+) (offsetMap, error) {
+	ends, err := c.logOffsets(ctx, withLeaders, latestOffset)
+	if err != nil {
+		return nil, err
 	}
-	if _, offset := t.Zone(); len(parts[0]) > len(text) && offset != 0 {
-		reasons = append(reasons, "a time without a zone is in UTC, not in local time")
+	offsets, err := c.logOffsets(ctx, withLeaders, timestamp)
+	if err != nil {
+		return nil, err
 	}
-	if fraction := parts[7]; len(fraction) != 3 && t.Nanosecond() != 0 {
-		reasons = append(reasons, fmt.Sprintf(".%s counts as %s ms", fraction, strings.TrimLeft(fraction, "0")))
+	unmatched := slices.DeleteFunc(slices.Clone(withLeaders),
+		func(p cli.Partition) bool { return offsets[partitionKey(p)] >= 0 })
+	if ahead := timestamp - c.env.Now().UnixMilli(); ahead > maxClockSkew.Milliseconds() && len(unmatched) > 0 {
+		return nil, cli.Fail(classRuntime, "%s is %s in the future, so the group would skip all unread records. A time "+
+			"without a zone is in UTC; for local time, add the offset, such as +08:00. To skip the records, use --to-latest.",
+			formatUTC(timestamp), human.FormatDuration(ahead))
 	}
-	if t.UnixMilli() < 0 {
-		reasons = append(reasons, "that is before 1970")
+	cli.HashOrderBy(unmatched, 0, cli.Partition.Hash)
+	for _, p := range unmatched {
+		atEnd(p)
 	}
-	return reasons
+	c.explainFallback(unmatched, timestamp)
+	c.explainDeletedStart(ctx, withLeaders, offsets, timestamp)
+	c.explainMarkers(ctx, withLeaders, offsets, timestamp)
+	for p, end := range ends {
+		if offsets[p] < 0 || offsets[p] > end {
+			offsets[p] = end
+		}
+	}
+	return offsets, nil
 }
 
 // explainFallback clarifies Kafka's message, which calls a partition empty if all its records predate the timestamp.
@@ -82,78 +101,22 @@ func (c *client) explainFallback(partitions []cli.Partition, timestamp int64) {
 		return
 	}
 	names := make([]string, len(partitions))
-	when := formatUTC(timestamp)
 	for i, p := range partitions {
 		names[i] = cli.PartitionName(p)
 	}
-	if ahead := timestamp - c.env.Now().UnixMilli(); ahead > 0 {
-		when += ", which is " + human.FormatDuration(ahead) + " in the future"
+	c.env.Advise("no record of %s is at or after %s, so the new offset is the end of the log", human.List(names),
+		formatUTC(timestamp))
+}
+
+// checkNotTimestamp rejects an offset that is beyond the end of the log and looks like a time. Clamping it would make
+// the group skip all unread records.
+func checkNotTimestamp(p cli.Partition, offset, end int64) error {
+	if ms, resembles := human.ResemblesTime(offset, time.UTC); resembles && offset > 2*end {
+		return cli.Fail(classRuntime, "The offset %d is far beyond the end of %s, which is %d, and looks like the time %s. "+
+			"Use --to-datetime for a time, or --to-latest to skip all unread records.", offset, cli.PartitionName(p), end,
+			formatUTC(ms))
 	}
-	c.env.Advise("no record of %s is at or after %s, so the new offset is the end of the log", human.List(names), when)
+	return nil
 }
 
 func formatUTC(ms int64) string { return human.FormatTime(ms, time.UTC) }
-
-// timeAgo reads the value of --by-duration.
-func (c *client) timeAgo(text string) (int64, error) {
-	d, ok := javaduration.Parse(text)
-	if !ok {
-		return 0, cli.Fail("java.time.format.DateTimeParseException", "Text cannot be parsed to a Duration")
-	}
-	return c.env.Now().Add(-d).UnixMilli(), nil
-}
-
-// datetime matches Kafka's format: numbers of any length, and a zone as Z, +hh or +hh:mm.
-var datetime = cli.LazyRegexp(`^(\d+)-(\d+)-(\d+)T(\d+):(\d+):(\d+)\.(\d+)(Z|[+-]\d\d(?::\d\d)?)`)
-
-// parseDatetime reads a time of --to-datetime; without a zone it is in UTC. Fractions are whole milliseconds: .5 is
-// 5 ms.
-//
-// Kafka's equivalent is Utils.getDateTime, whose SimpleDateFormat ignores trailing text.
-func parseDatetime(text string) (int64, error) {
-	const parseException = "java.text.ParseException"
-	_, clock, ok := strings.Cut(text, "T")
-	if !ok || clock == "" {
-		return 0, cli.Fail(parseException,
-			"Error parsing timestamp. It does not contain a 'T' according to ISO8601 format")
-	}
-	if clock, _, _ = strings.Cut(clock, "T"); !strings.ContainsAny(clock, "+-Z") {
-		text += "Z"
-	}
-	unparseable := cli.Fail(parseException, "Unparseable date: \"%s\"", text)
-	parts := datetime().FindStringSubmatch(text)
-	if parts == nil {
-		return 0, unparseable
-	}
-	var n [7]int // year, month, day, hour, minute, second, millisecond
-	for i := range n {
-		value, err := strconv.Atoi(parts[i+1])
-		if err != nil {
-			return 0, unparseable
-		}
-		n[i] = value
-	}
-	t := time.Date(n[0], time.Month(n[1]), n[2], n[3], n[4], n[5], 0, time.UTC)
-	// time.Date normalizes a value such as February 30, so a field that has changed was out of range.
-	inRange := t.Year() == n[0] && int(t.Month()) == n[1] && t.Day() == n[2] && t.Hour() == n[3] && t.Minute() == n[4] &&
-		t.Second() == n[5] && n[6] < 1000
-	zone, ok := zoneOffset(parts[8])
-	if !inRange || !ok {
-		return 0, unparseable
-	}
-	return t.Add(-zone).UnixMilli() + int64(n[6]), nil
-}
-
-func zoneOffset(zone string) (time.Duration, bool) {
-	if zone == "Z" {
-		return 0, true
-	}
-	hours, minutes, _ := strings.Cut(zone[1:], ":")
-	h, _ := strconv.Atoi(hours)
-	m, _ := strconv.Atoi(minutes)
-	offset := time.Duration(h)*time.Hour + time.Duration(m)*time.Minute
-	if zone[0] == '-' {
-		offset = -offset
-	}
-	return offset, h < 24 && m < 60
-}

@@ -121,7 +121,10 @@ func produceLines(ctx context.Context, env *cli.Env, o *producerOptions, args []
 	}
 	defer s.client.Close()
 	s.sync = o.sync.Has()
-	return s.sendAll(ctx, reader)
+	if err := s.sendAll(ctx, reader); err != nil {
+		return err
+	}
+	return &cli.Exit{Code: reportLosses(env, s.failed)}
 }
 
 // check validates the options. It also warns about each deprecated option that was given, and uses its value for the

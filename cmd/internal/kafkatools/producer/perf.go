@@ -100,14 +100,10 @@ func runProducerPerf(ctx context.Context, env *cli.Env, args []string) int {
 	if rejected != "" {
 		return producerPerfParser.Reject(env, rejected)
 	}
-	if err == nil {
-		err = p.run(ctx, env)
-	}
 	if err != nil {
-		fmt.Fprint(env.Stderr, "Exception in thread \"main\" "+cli.AsFailure(err).Trace())
-		return interrupted(1)
+		return interrupted(env.PrintUncaught(err))
 	}
-	return interrupted(0)
+	return interrupted(p.run(ctx, env))
 }
 
 // newProducerPerf interprets the parsed options. If they are invalid, rejected holds the reason.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -34,20 +35,27 @@ type perfRun struct {
 	stats   *perfStats
 	steady  *perfStats // nil until a warm-up has ended
 	random  splittableRandom
+	failed  atomic.Int64 // records that were not delivered
 }
 
-// run produces the records. A Failure represents an exception that terminates Kafka's tool.
-func (p *producerPerf) run(ctx context.Context, env *cli.Env) error {
+// run produces the records, and returns the exit status.
+func (p *producerPerf) run(ctx context.Context, env *cli.Env) int {
 	r := &perfRun{producerPerf: p, env: env, metrics: perf.NewMetrics("producer", p.settings["client.id"], env.Now())}
+	status := env.PrintUncaught(r.measure(ctx))
+	return max(status, reportLosses(env, r.failed.Load()))
+}
+
+// measure produces the records. A Failure represents an exception that terminates Kafka's tool.
+func (r *perfRun) measure(ctx context.Context) error {
 	if err := r.connect(ctx); err != nil {
 		return err
 	}
 	defer r.client.Close()
-	if p.warmup > 0 {
-		fmt.Fprintf(env.Stdout, "Warmup first %d records. Steady state results will print after the complete test "+
-			"summary.\n", p.warmup)
+	if r.warmup > 0 {
+		fmt.Fprintf(r.env.Stdout, "Warmup first %d records. Steady state results will print after the complete test "+
+			"summary.\n", r.warmup)
 	}
-	r.stats = newPerfStats(env.Stdout, env.Now, p.records, p.reportingMs, false)
+	r.stats = newPerfStats(r.env.Stdout, r.env.Now, r.records, r.reportingMs, false)
 	if err := r.produceAll(ctx); err != nil {
 		return err
 	}
@@ -58,13 +66,13 @@ func (p *producerPerf) run(ctx context.Context, env *cli.Env) error {
 	if r.steady != nil {
 		r.steady.printTotal()
 	}
-	if !p.printMetrics {
+	if !r.printMetrics {
 		return nil
 	}
 	if err := r.metrics.WaitForRecords(ctx, r.stats.all.count); err != nil {
 		return nil // interrupted
 	}
-	r.metrics.Print(env.Stdout)
+	r.metrics.Print(r.env.Stdout)
 	return nil
 }
 
@@ -160,11 +168,11 @@ func (r *perfRun) next(i int64) []byte {
 func (r *perfRun) produce(ctx context.Context, value []byte, sentMs int64) {
 	timed := timedRecord{inputRecord{value: value}, sentMs}
 	if f := r.meta.tooLarge(timed); f != nil {
-		r.printError(f)
+		r.reportFailed(f)
 		return
 	}
 	if f := r.meta.ensureMetadata(ctx); f != nil {
-		r.printError(f)
+		r.reportFailed(f)
 		return
 	}
 	stats, steady := r.stats, r.steady
@@ -179,7 +187,7 @@ func (r *perfRun) produce(ctx context.Context, value []byte, sentMs int64) {
 		if err != nil {
 			r.metrics.CountFailure()
 			if ctx.Err() == nil {
-				r.printError(produceFailure(cmp.Or(context.Cause(blockingCtx), err)))
+				r.reportFailed(produceFailure(cmp.Or(context.Cause(blockingCtx), err)))
 			}
 			return
 		}
@@ -205,8 +213,11 @@ func (r *perfRun) limitBlocking(ctx context.Context) (_ context.Context, stop fu
 	}
 }
 
-// printError prints an exception as Java does, but without the stack frames.
-func (r *perfRun) printError(f *cli.Failure) { fmt.Fprint(r.env.Stderr, f.Trace()) }
+// reportFailed counts a failed record, and prints its exception as Java does, but without the stack frames.
+func (r *perfRun) reportFailed(f *cli.Failure) {
+	r.failed.Add(1)
+	fmt.Fprint(r.env.Stderr, f.Trace())
+}
 
 func (r *perfRun) commit(ctx context.Context) error {
 	if err := r.client.Flush(ctx); err != nil {

@@ -14,6 +14,7 @@ import (
 
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/kafkatools/clientconf"
+	"tidemark/internal/human"
 	"tidemark/internal/kafka/wire"
 	"tidemark/record"
 )
@@ -44,6 +45,7 @@ type sender struct {
 	builder     record.Builder
 	invalid     int          // records rejected because the topic's name is invalid
 	denied      *cli.Failure // an authentication or authorization failure, which fails every record
+	failed      int64        // records that were not delivered
 	advised     bool         // the hint for a rejection was printed
 	buffered    int64        // bytes in the open batches
 	stickyBytes int64        // bytes sent since records without a key last changed their partition
@@ -294,6 +296,7 @@ func (s *sender) reportDelivered(records []timedRecord, at position) {
 
 // reportFailed handles a record that could not be sent. With --sync it returns an error, and otherwise it logs one.
 func (s *sender) reportFailed(r timedRecord, f *cli.Failure) error {
+	s.failed++
 	if !s.advised && (f.Code == kerr.ClusterAuthorizationFailed.Code || f.Code == kerr.TopicAuthorizationFailed.Code) {
 		s.advised = true
 		s.env.Advise("this client may not write to %s: the broker is read-only, or no ACL allows it", s.topic)
@@ -317,6 +320,16 @@ func (s *sender) reportFailed(r timedRecord, f *cli.Failure) error {
 		"with error:", s.topic, key, value))
 	fmt.Fprint(s.env.Stderr, f.Trace())
 	return nil
+}
+
+// reportLosses prints how many records were not delivered, and returns the exit status.
+// Kafka's producers exit with 0 even if all records fail.
+func reportLosses(env *cli.Env, failed int64) (status int) {
+	if failed == 0 {
+		return 0
+	}
+	env.Advise("%s could not be delivered", human.TerminalStyle.Count(failed, "record"))
+	return 1
 }
 
 // maxSize returns the upper bound that Kafka's producer uses for the size of a batch with only this record.

@@ -246,7 +246,7 @@ func (c *topicsCommand) act(ctx context.Context) error {
 }
 
 // matchingTopics returns the sorted topics that match --topic, or all topics without that option. If mustExist is set,
-// it fails when a non-empty --topic matches nothing.
+// it fails when --topic matches nothing. As in Kafka, --describe accepts an empty one.
 func (c *topicsCommand) matchingTopics(ctx context.Context, mustExist bool) ([]string, error) {
 	names, err := c.admin.TopicNames(ctx, c.excludeInternal.Has())
 	if err != nil || !c.topic.Has() {
@@ -261,7 +261,7 @@ func (c *topicsCommand) matchingTopics(ctx context.Context, mustExist bool) ([]s
 		return nil, err
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return !pattern.Match(name) })
-	if mustExist && len(names) == 0 && text != "" {
+	if mustExist && len(names) == 0 && (text != "" || !c.describe.Has()) {
 		c.admin.SuggestTopic(ctx, text)
 		return nil, cli.BadArgument("Topic '%s' does not exist as expected", text)
 	}
