@@ -41,6 +41,9 @@ func (f *overlayFile) Fd() (uintptr, bool) {
 	return f.base.Fd()
 }
 
+// Unwrap returns the file whose descriptor Fd returns.
+func (f *overlayFile) Unwrap() File { return f.base }
+
 func (f *overlayFile) Sync() error { return nil }
 
 // ReadAt reads modified pages from memory and all others from the base file.

@@ -138,7 +138,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The broker rejects writes because a disk is full"
-          description: "Free space or lower a topic's retention. The broker recovers automatically."
+          description: "Free space, or lower a topic's retention, which deletes its older records. The broker recovers automatically."
       - alert: TidemarkDiskAlmostFull
         expr: tidemark_log_directory_free_bytes / tidemark_log_directory_capacity_bytes < 0.1
         for: 10m
@@ -185,7 +185,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The node replaced its corrupt metadata log"
-          description: "Check the disk. Delete the cut-*.old files once tidemark why reports no problem."
+          description: "Check the disk. Delete the cut-*.old files once tidemark why reports no problem; they may have the only copy of the records that were cut."
       - alert: TidemarkUncleanRecovery
         expr: |
           increase(tidemark_controller_unclean_recoveries_total[1h]) > 0

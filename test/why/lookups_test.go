@@ -84,14 +84,14 @@ func deleteNewest(w *fixture) {
 	w.must(deleted.Error())
 }
 
-// Disorder makes only Kafka scan. What it does to the results holds for both.
+// Disorder makes only Kafka scan.
 func TestScansAreReportedUnlessOnlyTidemarkServes(t *testing.T) {
 	for name, c := range map[string]struct {
 		build            func(*fixture)
 		tidemark, others string
 	}{
-		"replay":     {replay, "note timestamps-out-of-order", "warning timestamps-out-of-order, Kafka"},
-		"fast clock": {fastClock, "note timestamps-out-of-order", "warning timestamps-out-of-order, Kafka"},
+		"replay":     {replay, "", "warning timestamps-out-of-order, Kafka"},
+		"fast clock": {fastClock, "", "warning timestamps-out-of-order, Kafka"},
 		"deleted":    {deleteNewest, "", "warning deleted-timestamp, Kafka"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/disk/filecache"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/logdir"
 	"tidemark/record"
@@ -134,7 +135,7 @@ func RegisterHandlers(d *noderpc.Mux, ready func() (Node, error)) {
 // describeLogs reads this broker's logs for a diagnosis. It omits a follower replica that has no problem of its own if
 // the leader has also been asked, because the leader's replica then represents the partition.
 func (n Node) describeLogs(ctx context.Context, q logsRequest) logsResponse {
-	g := newGatherer(n.FS, q.Question, n.Now)
+	g := newGatherer(filecache.KeepCold(n.FS), q.Question, n.Now)
 	g.runningMs, g.image, g.memory, g.readOnly, g.groupTopics = g.nowMs, n.Image, n.Memory, n.ReadOnly, q.GroupTopics
 	for _, d := range n.Dirs.Directories() {
 		if d.Err == nil {

@@ -28,12 +28,16 @@ func futureRecord(cs *clusterState, p *partition) *Finding {
 	if p.Future == nil {
 		return nil
 	}
+	origin := ""
+	if p.FutureProducer != "" {
+		origin = "; it comes from " + p.FutureProducer
+	}
 	advice := []adviceStep{futureRecordAdvice(p)}
 	if !p.onlyTidemark {
 		advice = append(advice, say("Kafka scans the rest of its segment for each lookup there; Tidemark does not."))
 	}
 	return newFinding(Warning, "No timestamp lookup gets past offset %d of %s because that record is dated %s in the "+
-		"future.", p.Future.Offset, p, numFmt.Span(p.Future.Timestamp-cs.nowMs)).recommend(advice...)
+		"future%s.", p.Future.Offset, p, numFmt.Span(p.Future.Timestamp-cs.nowMs), origin).recommend(advice...)
 }
 
 func noTimestamps(_ *clusterState, p *partition) *Finding {
@@ -43,7 +47,7 @@ func noTimestamps(_ *clusterState, p *partition) *Finding {
 	}
 	return newFinding(warnIf(s.UntimedBytes > s.Bytes/2), "Timestamp lookups skip at least %s of %s, in segment %d, "+
 		"because those records have no timestamp.", size(s.UntimedBytes), p, s.BaseOffset).
-		advise("Find them by offset. For new records, upgrade the producer or set message.timestamp.type=LogAppendTime.")
+		advise("Find them by offset. For new records, upgrade the producer. " + indexstats.AppendTimeAdvice)
 }
 
 func missingIndex(_ *clusterState, p *partition) *Finding {
@@ -56,25 +60,18 @@ func missingIndex(_ *clusterState, p *partition) *Finding {
 			"repair, and add --apply if it only rebuilds indexes:", shell.Tidemark("log repair").Paths(p.dir)))
 }
 
-func lateRun(p *partition) inspect.LateRun {
+func lateRun(p *partition) indexstats.LateRun {
 	return worst(p, func(s inspect.SegmentSample) int64 { return s.Late.Bytes }).Late
 }
 
 func outOfOrder(_ *clusterState, p *partition) *Finding {
-	const advice = "For new records, correct the producers' clocks, or set message.timestamp.type=LogAppendTime."
 	run := lateRun(p)
-	switch {
-	case run.Bytes == 0 || p.Future != nil && run.After >= p.Future.Offset:
+	if run.Bytes < longScanBytes || p.onlyTidemark || p.Future != nil && run.After >= p.Future.Offset {
 		return nil
-	case p.onlyTidemark:
-		return newFinding(Note, "In %s, records after offset %d are up to %s older than that one (at least %s). A lookup "+
-			"for their timestamps therefore returns an earlier offset.", p, run.After, numFmt.Span(run.ByMs), size(run.Bytes)).
-			advise(advice + " With --from and --to, tidemark log cat finds those records.")
 	}
-	return newFinding(warnIf(run.Bytes >= longScanBytes), "In %s, records after offset %d are up to %s older than that "+
-		"one (at least %s). A lookup for their timestamps therefore returns an earlier offset, and for a later time Kafka "+
-		"scans them all.", p, run.After, numFmt.Span(run.ByMs), size(run.Bytes)).
-		advise(advice + " Tidemark skips such records without a scan.")
+	return newFinding(Warning, "In %s, records after offset %d are up to %s older than that one (at least %s). A lookup "+
+		"for their timestamps therefore returns an earlier offset, and for a later time Kafka scans them all. Tidemark "+
+		"skips them without a scan.", p, run.After, numFmt.Span(run.ByMs), size(run.Bytes)).advise("%s", run.Fix())
 }
 
 // markersAhead reports transaction markers that are much newer than the records around them. The finding is only a
@@ -100,10 +97,10 @@ func (cs *clusterState) findCommand(p *partition, at any) shell.Command {
 func deletedTimestamp(_ *clusterState, p *partition) *Finding {
 	s := worst(p, func(s inspect.SegmentSample) int64 { return s.BehindDeleted.Bytes })
 	run := s.BehindDeleted
-	if run.Bytes == 0 || p.onlyTidemark {
+	if run.Bytes < longScanBytes || p.onlyTidemark {
 		return nil
 	}
-	return newFinding(warnIf(run.Bytes >= longScanBytes), "Kafka's timestamp lookups can scan %s or more of %s, because "+
+	return newFinding(Warning, "Kafka's timestamp lookups can scan %s or more of %s, because "+
 		"the time index still holds the deleted offset %d, which is up to %s newer than the records after it.",
 		size(run.Bytes), p, run.After, numFmt.Span(run.ByMs)).
 		advise("That ends when all of segment %d is deleted. Tidemark needs no such scan.", s.BaseOffset)

@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/observe/survey"
+	"tidemark/internal/offline/indexstats"
 )
 
 // These rules find why a topic holds more or fewer records than its owner expects.
@@ -41,17 +42,19 @@ func oldTimestamps(cs *clusterState, p *survey.Partition) *Finding {
 	if ms == 0 && early {
 		ms = p.DeletedEarly.Timestamp
 	}
-	const advice = "Make the producer send the current time in milliseconds, or set " +
-		"message.timestamp.type=LogAppendTime. To keep the records that are already written, set retention.ms=-1."
+	const keep = "To keep the records that are already written, set retention.ms=-1."
 	switch unit, _ := human.GuessUnit(ms); {
 	case p.RetentionMs == 0 || p.RetentionMs >= foreverMs:
 	case unit == time.Second && ms > 1e9: // as seconds, a smaller number would be before 2001
 		return newFinding(Warning, "retention.ms deletes the records of %s-%d at once, because their timestamps, such as "+
-			"%d, are in seconds and are therefore read as dates in 1970.", p.Topic, p.Partition, ms).advise(advice)
+			"%d, are in seconds and are therefore read as dates in 1970.", p.Topic, p.Partition, ms).
+			advise("Make the producer send milliseconds. " + keep + " " + indexstats.AppendTimeAdvice)
 	case early:
 		finding := newFinding(Note, "retention.ms has deleted records of %s-%d soon after their arrival, because they were "+
 			"dated %s in the past.", p.Topic, p.Partition,
-			numFmt.Span(p.DeletedEarly.AtMs-p.DeletedEarly.Timestamp)).advise(advice)
+			numFmt.Span(p.DeletedEarly.AtMs-p.DeletedEarly.Timestamp)).
+			advise("For late events or a backfill, raise retention.ms above their age. Otherwise correct the producer's " +
+				"clock. " + keep)
 		finding.prominent = true
 		return finding
 	}

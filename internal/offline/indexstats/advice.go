@@ -1,6 +1,7 @@
 package indexstats
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 
@@ -116,17 +117,20 @@ func (st Stats) HasTimeGaps() bool {
 }
 
 func (a advisor) timestamps() (p *Advice) {
-	const appendTime = "message.timestamp.type=LogAppendTime"
+	batches := cmp.Or(a.Batches, new(Batches))
 	switch {
 	case a.NoTimestamps > 0:
 		p = problem(NoTimestamps, "The time index is empty in %d of the segments of %s. If producers send no timestamps, "+
 			"timestamp lookups cannot find their records.", a.NoTimestamps, a.name)
 		if !a.Configs.LogAppendTime {
-			return p.set(appendTime, "give new records the broker's time")
+			return p.fix("Upgrade those producers. %s", AppendTimeAdvice)
 		}
 	case a.Future > 0:
 		p = problem(FutureRecord, "A timestamp is in the future in %d of the segments of %s. Lookups of later times stop "+
 			"at that record, and time-based retention waits for it.", a.Future, a.name)
+		if batches.Future != "" {
+			p.Problem += " The first is at " + batches.Future + "."
+		}
 		if !a.Configs.RejectsFuture {
 			return p.set(fmt.Sprint("message.timestamp.after.max.ms=", futureMs), "reject such records")
 		}
@@ -134,7 +138,7 @@ func (a advisor) timestamps() (p *Advice) {
 		p = problem(OutOfOrder, "Timestamps repeat or go backwards, so Kafka's timestamp lookups scan about %s in %s. "+
 			"Tidemark needs no such scan.", size(a.ByTime), a.WorstByTime)
 		if !a.Configs.LogAppendTime {
-			return p.set(appendTime, "keep the timestamps of new records in order")
+			return p.fix("%s", batches.Late.Fix())
 		}
 	default:
 		return nil

@@ -53,6 +53,8 @@ type Batches struct {
 	Unindexed, UnindexedIn int64
 	// TimeScan is what timestamp lookups commonly scan before their batch without a summary, or 0 if it is unknown.
 	TimeScan int64
+	Late     LateRun // the largest one
+	Future   string  // the first record with a timestamp in the future, if any; see [RecordName]
 }
 
 // BatchSizes computes the mean batch size, weighted by bytes. A batch of one record counts as 0, because a lookup has

@@ -36,10 +36,11 @@ type Profile struct {
 	// LastDataMs is the timestamp of the last batch of data if the newest sample is behind its markers, or else 0.
 	LastDataMs int64 `json:"-"`
 	// RecentBytes holds the bytes written in each of RecentSpans before LatestMs.
-	RecentBytes [len(RecentSpans)]int64
-	Future      *commitlog.TimestampOffset // the first record with a timestamp in the future
-	OpenTxn     *OldestTxn
-	CorruptAt   int64 `json:"DamagedAt"` // the lowest corrupt offset that was found, or -1
+	RecentBytes    [len(RecentSpans)]int64
+	Future         *commitlog.TimestampOffset // the first record with a timestamp in the future
+	FutureProducer string                     `json:",omitempty"` // see indexstats.ProducerOf
+	OpenTxn        *OldestTxn
+	CorruptAt      int64 `json:"DamagedAt"` // the lowest corrupt offset that was found, or -1
 	// Missing lists the offsets whose segment files were removed or shortened.
 	Missing []selfheal.OffsetSpan `json:",omitempty"`
 
@@ -219,7 +220,7 @@ func (p *profiler) findTimes() error {
 	}
 	future, ok, err := p.log.OffsetForTime(p.o.NowMs+time.Hour.Milliseconds()+1, p.End, nil) // see human.InFuture
 	if ok {
-		p.Future = &future
+		p.Future, p.FutureProducer = &future, p.producerAt(future.Offset)
 	}
 	for i := 0; i < len(RecentSpans) && err == nil; i++ {
 		p.RecentBytes[i], err = p.bytesSince(p.LatestMs - RecentSpans[i].Milliseconds())

@@ -28,24 +28,14 @@ type SegmentSample struct {
 	UntimedBytes  int64 // total size of the batches without a timestamp
 	// Late is the largest run of late batches after a live batch. BehindDeleted is the largest one after a batch below the
 	// log start offset.
-	Late, BehindDeleted LateRun
+	Late, BehindDeleted indexstats.LateRun
 	// BehindMarkers covers all batches that are much older than the transaction marker before them.
-	BehindMarkers LateRun `json:",omitzero"`
+	BehindMarkers indexstats.LateRun `json:",omitzero"`
 	// UnsummarizedBytes is the size of the whole segment if it has no timestamp summary.
 	UnsummarizedBytes int64
 
 	segmentBytes int64
 }
-
-// LateRun is the largest run of batches that are older than a batch before them. The time index has no entry for them.
-type LateRun struct {
-	After int64 // the last offset of the newer batch
-	Bytes int64
-	ByMs  int64 // the largest timestamp lag behind the newer batch
-}
-
-// jitterMs is the disorder that concurrent producers cause with correct clocks.
-const jitterMs = 10_000
 
 // sample reads segments, newest first, until it has read SampleBytes. It verifies the checksums.
 func (p *profiler) sample() error {
@@ -94,7 +84,7 @@ func (p *profiler) sampleSegment(s commitlog.SegmentInfo, budget int64) (Segment
 	})
 	defer c.Close()
 	for c.End() < budget && c.Next() {
-		w.add(c.Header(), c.Pos())
+		w.add(c)
 	}
 	if replaced() {
 		return SegmentSample{}, nil
@@ -130,34 +120,44 @@ type sampleWalk struct {
 	start      int64 // log start offset
 	sizes      indexstats.BatchSizes
 
-	live, deleted newestBatch
+	live, deleted indexstats.Disorder
 	marker        record.Header // the last one
 }
 
-// newestBatch is the batch with the largest timestamp so far, and the run of late batches after it.
-type newestBatch struct {
-	ms  int64
-	run LateRun
-}
-
-func (n *newestBatch) raise(h record.Header) {
-	if h.MaxTimestamp > n.ms {
-		*n = newestBatch{h.MaxTimestamp, LateRun{After: h.LastOffset}}
+// newestOffset returns the offset of the record that has the largest timestamp in the cursor's batch. If the records
+// cannot be read, it returns the last offset.
+func newestOffset(c *rawlog.Cursor) int64 {
+	h := c.Header()
+	offset := h.LastOffset
+	if h.Count > 1 {
+		_ = c.EachRecord(record.IterOptions{SkipKV: true}, func(r *record.Record) {
+			if r.Timestamp == h.MaxTimestamp {
+				offset = r.Offset
+			}
+		})
 	}
+	return offset
 }
 
-// follow adds a late batch to the current run, and updates *largest if the run now exceeds it.
-func (n *newestBatch) follow(h record.Header, largest *LateRun) {
-	if by := n.ms - h.MaxTimestamp; by > jitterMs {
-		n.run.Bytes += int64(h.SizeBytes)
-		n.run.ByMs = max(n.run.ByMs, by)
-		if n.run.Bytes > largest.Bytes {
-			*largest = n.run
-		}
+// producerAt names the producer of the record at an offset, or returns "" if its batch cannot be read.
+func (p *profiler) producerAt(offset int64) string {
+	i := slices.IndexFunc(p.Segments, func(s commitlog.SegmentInfo) bool { return offset < s.NextOffset })
+	if i < 0 {
+		return ""
 	}
+	s := p.Segments[i]
+	segment := rawlog.Segment{Name: p.path(s.BaseOffset, layout.Log), Base: s.BaseOffset, Limit: s.NextOffset,
+		Size: s.SizeBytes}
+	c := rawlog.NewCursor(p.fs, []rawlog.Segment{segment}, rawlog.Options{From: offset, LowMemory: true})
+	defer c.Close()
+	if !c.Next() || c.Header().BaseOffset > offset {
+		return ""
+	}
+	return indexstats.ProducerOf(c.Header())
 }
 
-func (w *sampleWalk) add(h record.Header, pos int64) {
+func (w *sampleWalk) add(c *rawlog.Cursor) {
+	h, pos := c.Header(), c.Pos()
 	size := int64(h.SizeBytes)
 	if w.Bytes == 0 {
 		w.FirstMs = h.MaxTimestamp
@@ -176,11 +176,12 @@ func (w *sampleWalk) add(h record.Header, pos int64) {
 	case h.MaxTimestamp < 0:
 		w.UntimedBytes += size
 	case h.LastOffset < w.start:
-		w.deleted.raise(h)
+		w.deleted.Raise(h, func() int64 { return h.LastOffset })
 	default:
-		w.deleted.follow(h, &w.BehindDeleted)
-		w.live.follow(h, &w.Late)
-		w.live.raise(h)
+		w.deleted.Follow(h)
+		w.live.Follow(h)
+		w.live.Raise(h, func() int64 { return newestOffset(c) })
+		w.BehindDeleted, w.Late = w.deleted.Largest, w.live.Largest
 		w.followMarker(h)
 	}
 }

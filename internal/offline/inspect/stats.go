@@ -224,6 +224,7 @@ func (s *statsCollector) segment(segment rawlog.Segment) error {
 		rawlog.Options{Checksums: true, OnCorruption: countCorruption(&s.out.CorruptParts)})
 	defer c.Close()
 	end := int64(0)
+	disorder := indexstats.Disorder{Largest: s.batches.Late}
 	for c.Next() {
 		h := c.Header()
 		s.batch(sim, h, c.Pos())
@@ -238,6 +239,12 @@ func (s *statsCollector) segment(segment rawlog.Segment) error {
 		visit := s.record
 		if h.IsControl() { // its timestamp is the broker's, and says nothing about the order of the data
 			visit = func(*record.Record) { s.out.Records++ }
+		} else if h.MaxTimestamp >= 0 && h.LastOffset >= s.start {
+			disorder.Follow(h)
+			disorder.Raise(h, func() int64 { return newestOffset(c) })
+		}
+		if s.batches.Future == "" && human.InFuture(h.MaxTimestamp, s.nowMs) {
+			s.batches.Future = indexstats.RecordName(newestOffset(c), indexstats.ProducerOf(h))
 		}
 		if err := c.EachRecord(record.IterOptions{SkipKV: true}, visit); err != nil {
 			if !rawlog.IsCorruption(err) {
@@ -249,6 +256,7 @@ func (s *statsCollector) segment(segment rawlog.Segment) error {
 	if err := c.Err(); err != nil {
 		return err
 	}
+	s.batches.Late = disorder.Largest
 	s.out.Indexes.AddSegment(indexstats.Segment{Dir: s.dir, BaseOffset: base, SizeBytes: end,
 		OffsetEntries: sim.offsets.Entries, TimeEntries: sim.times.Entries, TimeGap: sim.timeGap,
 		Active: segment.Limit == batchlog.NoLimit, NoIndex: sim.offsets.Missing() || sim.times.Missing(),

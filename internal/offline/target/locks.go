@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"tidemark/internal/offline/fileowner"
+	"tidemark/internal/storage/disk/filecache"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/logdir"
 	"tidemark/vfs"
@@ -96,6 +97,9 @@ func DirsToLock(fsys vfs.FS, targets []Target) (dirs []string) {
 // lockedDirs returns the log directories of running brokers. It can miss some: it needs Linux, and sees only the
 // processes that this user may inspect.
 func lockedDirs(fsys vfs.FS) (dirs []string) {
+	if cold, ok := fsys.(filecache.ColdFS); ok {
+		fsys = cold.FS
+	}
 	if _, wrapped := fsys.(*fileowner.FS); !wrapped && fsys != vfs.OS() {
 		return nil
 	}

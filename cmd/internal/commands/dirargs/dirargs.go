@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/offline/backup"
 	"tidemark/internal/offline/mount"
 	"tidemark/internal/offline/target"
+	"tidemark/internal/storage/disk/filecache"
 	"tidemark/vfs"
 )
 
@@ -29,6 +30,9 @@ type Resolver struct {
 func New(c *console.Console, config *cmdflags.Config) *Resolver {
 	return &Resolver{FS: vfs.OS(), console: c, config: config}
 }
+
+// KeepCacheCold makes the command's reads leave the page cache as it is. A diagnosis calls it before it reads anything.
+func (r *Resolver) KeepCacheCold() { r.FS = filecache.KeepCold(r.FS) }
 
 // Selection limits the notes and omissions of [Resolver.Resolve] to the partitions that a command reads.
 type Selection struct {

@@ -35,7 +35,10 @@ func cacheCommand(o *options) *cobra.Command {
 	c := &cobra.Command{
 		Use: "cache DIR...", Short: "Show how much of the indexes and logs is in the page cache",
 		Long: cacheHelp, Example: cacheExample,
-		RunE: func(_ *cobra.Command, args []string) error { return o.cache(args, files) },
+		RunE: func(_ *cobra.Command, args []string) error {
+			o.KeepCacheCold()
+			return o.cache(args, files)
+		},
 	}
 	c.Flags().BoolVar(&files, "files", false, "show each file")
 	return c

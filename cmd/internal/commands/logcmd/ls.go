@@ -48,6 +48,7 @@ func listCommand(o *options) *cobra.Command {
 			if !slices.Contains(inspect.SortKeys, sortKey) {
 				return fmt.Errorf("--sort %s: must be one of %s", sortKey, strings.Join(inspect.SortKeys, ", "))
 			}
+			o.KeepCacheCold()
 			o.tiers.listAll = true
 			return o.list(args, sortKey, segments, scan)
 		},

@@ -37,7 +37,10 @@ func reportCommand(o *options) *cobra.Command {
 	c := &cobra.Command{
 		Use: "report -o FILE DIR...", Short: "Write an HTML report with charts for each partition",
 		Long: reportHelp, Example: reportExample,
-		RunE: func(c *cobra.Command, args []string) error { return o.report(c.Context(), args, out, maxPartitions) },
+		RunE: func(c *cobra.Command, args []string) error {
+			o.KeepCacheCold()
+			return o.report(c.Context(), args, out, maxPartitions)
+		},
 	}
 	c.Flags().StringVarP(&out, "output", "o", "", "file to create or replace, or - for standard output")
 	c.Flags().IntVar(&maxPartitions, "max-partitions", 50, "how many partitions get charts; the others are only listed")

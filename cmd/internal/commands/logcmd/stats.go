@@ -46,6 +46,7 @@ func statsCommand(o *options) *cobra.Command {
 }
 
 func (o *options) stats(args []string, segments bool) error {
+	o.KeepCacheCold()
 	in, err := o.openTargets(args)
 	if err != nil {
 		return err

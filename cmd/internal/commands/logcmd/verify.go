@@ -77,6 +77,7 @@ func verifyCommand(o *options) *cobra.Command {
 		Use: "verify DIR...", Short: "Check logs and indexes for corruption and missing data",
 		Long: verifyHelp, Example: verifyExample,
 		RunE: func(c *cobra.Command, args []string) error {
+			o.KeepCacheCold()
 			least := slices.Index(verify.Severities, verify.Severity(failOn))
 			if least < 0 {
 				return fmt.Errorf("--fail-on %s: must be error, warning or note", failOn)

@@ -147,6 +147,7 @@ func (o *options) diagnose(c *cobra.Command, dirs []string, port adminPort, q wh
 }
 
 func (o *options) diagnoseDirs(ctx context.Context, paths []string, q why.Question) (*why.Report, error) {
+	o.dirs.KeepCacheCold()
 	settings, err := o.config.Settings(o.Env, o.dirs.FS)
 	if err != nil {
 		return nil, err

@@ -15,6 +15,10 @@ func dontNeed(fd uintptr, pos, n int64) {
 	_ = unix.Fadvise(int(fd), pos, n, unix.FADV_DONTNEED) // the pages then stay until the kernel needs the memory
 }
 
+func disableReadAhead(fd uintptr) {
+	_ = unix.Fadvise(int(fd), 0, 0, unix.FADV_RANDOM) // only a hint
+}
+
 // Residency returns one byte for each page that overlaps n bytes at pos: 1 if it is in the page cache, or else 0. It
 // does not read the file. Linux reports every page as cached unless the caller owns the file or may write to it.
 func Residency(fd uintptr, pos, n int64) ([]byte, error) {

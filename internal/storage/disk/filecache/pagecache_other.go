@@ -10,3 +10,5 @@ func dontNeed(uintptr, int64, int64) {}
 
 // Residency is supported only on Linux.
 func Residency(uintptr, int64, int64) ([]byte, error) { return nil, errors.ErrUnsupported }
+
+func disableReadAhead(uintptr) {}

@@ -14,14 +14,17 @@ type Uncached []byteRange
 type byteRange struct{ pos, end int64 }
 
 // FindUncached examines the first size bytes of a file. The result is empty if the system does not show its page cache.
-func FindUncached(f vfs.File, size int64) (u Uncached) {
+func FindUncached(f vfs.File, size int64) Uncached { return findUncached(f, 0, size) }
+
+// findUncached examines the pages that overlap n bytes at start.
+func findUncached(f vfs.File, start, n int64) (u Uncached) {
 	fd, ok := f.Fd()
 	if !ok {
 		return nil
 	}
-	pages, _ := Residency(fd, 0, size)
+	pages, _ := Residency(fd, start, n)
 	for i, cached := range pages {
-		switch pos := int64(i) * pageSize; {
+		switch pos := (start/pageSize + int64(i)) * pageSize; {
 		case cached != 0:
 		case len(u) > 0 && u[len(u)-1].end == pos:
 			u[len(u)-1].end += pageSize

@@ -12,6 +12,9 @@ func WillNeed(f vfs.File, pos, n int64) error {
 	if n <= 0 {
 		return nil // the system call would read the rest of the file
 	}
+	if staysCold(f) {
+		return errors.ErrUnsupported
+	}
 	if fd, ok := f.Fd(); ok {
 		return willNeed(fd, pos, n)
 	}
