@@ -23,7 +23,7 @@ func (r *revoker) add(s *server.Server) {
 // follow closes the connections of deleted SCRAM users and delegation tokens. The listeners must already authenticate
 // with the new image.
 func (r *revoker) follow(d *metadata.Delta, _ *metadata.Image) {
-	if d.SecurityChanged() {
+	if d.CredentialsChanged() {
 		r.closeRevoked(listeners.DeletedBy(d))
 	}
 }

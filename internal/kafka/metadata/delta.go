@@ -15,12 +15,13 @@ type Delta struct {
 	base *Image
 	next Image
 
-	topics   map[kafka.UUID]struct{} // created, changed or deleted
-	configs  map[ConfigResource]struct{}
-	brokers  map[int32]struct{}
-	features bool
-	security bool // ACLs, SCRAM credentials, delegation tokens
-	quotas   bool
+	topics      map[kafka.UUID]struct{} // created, changed or deleted
+	configs     map[ConfigResource]struct{}
+	brokers     map[int32]struct{}
+	features    bool
+	acls        bool
+	credentials bool // SCRAM credentials and delegation tokens
+	quotas      bool
 
 	removedScram []scramKey // includes the credentials that were created again
 }
@@ -43,7 +44,7 @@ func FullDelta(image *Image) *Delta { return DeltaBetween(NewImage(), image) }
 func DeltaBetween(before, after *Image) *Delta {
 	d := NewDelta(before)
 	d.next = *after
-	d.features, d.security, d.quotas = true, true, true
+	d.features, d.acls, d.credentials, d.quotas = true, true, true, true
 	for _, image := range []*Image{before, after} {
 		for t := range image.Topics() {
 			d.topics[t.ID] = struct{}{}
@@ -136,7 +137,10 @@ func (d *Delta) FeaturesChanged() bool { return d.features }
 
 // SecurityChanged reports whether an ACL, a SCRAM credential or a delegation
 // token was touched.
-func (d *Delta) SecurityChanged() bool { return d.security }
+func (d *Delta) SecurityChanged() bool { return d.acls || d.credentials }
+
+// CredentialsChanged reports whether a SCRAM credential or a delegation token was touched.
+func (d *Delta) CredentialsChanged() bool { return d.credentials }
 
 // RemovedScramCredential reports whether a record has removed a credential, even if a later one has created it again.
 // The delta of a snapshot has no records.
@@ -204,7 +208,8 @@ func (d *Delta) merge(child *Delta) {
 	maps.Copy(d.configs, child.configs)
 	maps.Copy(d.brokers, child.brokers)
 	d.features = d.features || child.features
-	d.security = d.security || child.security
+	d.acls = d.acls || child.acls
+	d.credentials = d.credentials || child.credentials
 	d.quotas = d.quotas || child.quotas
 	d.removedScram = append(d.removedScram, child.removedScram...)
 }

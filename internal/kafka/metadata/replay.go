@@ -85,27 +85,27 @@ func (d *Delta) replaySecurity(body Body) error {
 	case *ClientQuotaRecord:
 		d.replayQuota(r)
 	case *AccessControlEntryRecord:
-		d.security = true
+		d.acls = true
 		d.next.acls = d.next.acls.with(r)
 	case *RemoveAccessControlEntryRecord:
 		rest, found := d.next.acls.without(r.ID)
 		if !found {
 			return fmt.Errorf("there is no ACL %v", r.ID)
 		}
-		d.security = true
+		d.acls = true
 		d.next.acls = rest
 	case *UserScramCredentialRecord:
-		d.security = true
+		d.credentials = true
 		d.next.scram = ordered.Set(d.next.scram, scramKey{r.Mechanism, r.Name}, r)
 	case *RemoveUserScramCredentialRecord:
-		d.security = true
+		d.credentials = true
 		d.removedScram = append(d.removedScram, scramKey{r.Mechanism, r.Name})
 		d.next.scram = ordered.Delete(d.next.scram, scramKey{r.Mechanism, r.Name})
 	case *DelegationTokenRecord:
-		d.security = true
+		d.credentials = true
 		d.next.tokens = ordered.Set(d.next.tokens, r.TokenID, r)
 	case *RemoveDelegationTokenRecord:
-		d.security = true
+		d.credentials = true
 		d.next.tokens = ordered.Delete(d.next.tokens, r.TokenID)
 	default:
 		panic(fmt.Sprintf("metadata: no replay of %v", body.Kind()))
