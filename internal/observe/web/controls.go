@@ -2,6 +2,7 @@ package web
 
 import (
 	"strconv"
+	"strings"
 
 	"tidemark/internal/human"
 )
@@ -50,17 +51,20 @@ func (v *view) timeForm() *timeForm {
 // warning about it.
 func (v *view) timeFieldValue(key string, ms int64) string {
 	text := v.values.Get(key)
-	if _, err := strconv.Atoi(text); err != nil || ms == unset || !v.isUnambiguous(text) {
+	if _, err := strconv.Atoi(strings.TrimPrefix(text, "ms:")); err != nil || ms == unset || !v.meansExactly(text, ms) {
 		return text
 	}
-	if local := v.format(ms, toFraction); v.isUnambiguous(local) {
-		return local
+	for _, layout := range []string{toFraction, toFraction + " -07:00"} {
+		if local := v.format(ms, layout); v.meansExactly(local, ms) {
+			return local
+		}
 	}
-	return v.format(ms, toFraction+" -07:00")
+	return text
 }
 
-func (v *view) isUnambiguous(text string) bool {
+// meansExactly reports whether a text is read as the given time, without a warning.
+func (v *view) meansExactly(text string, ms int64) bool {
 	warned := false
-	_, err := human.ParseTime(text, v.now.Location(), v.now, func(string) { warned = true })
-	return err == nil && !warned
+	parsed, err := human.ParseTime(text, v.now.Location(), v.now, func(string) { warned = true })
+	return err == nil && !warned && parsed == ms
 }

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"tidemark/internal/human"
 	"tidemark/internal/observe/timeline"
 )
 
@@ -177,7 +178,7 @@ func (l *listing) nextPageParams() []string {
 	case l.offset != unset:
 		changes = append(changes, "offset", itoa(l.offset))
 	case l.at != unset:
-		changes = append(changes, "at", itoa(l.at))
+		changes = append(changes, "at", human.TimeArgument(l.at))
 	}
 	return changes
 }
@@ -189,9 +190,9 @@ func spanParams(span *timeline.TimeRange) []string {
 	case span == nil:
 		return nil
 	case span.Latest == math.MaxInt64:
-		return []string{"from", itoa(span.Earliest)}
+		return []string{"from", human.TimeArgument(span.Earliest)}
 	}
-	return []string{"from", itoa(span.Earliest), "to", itoa(span.Latest + 1)}
+	return []string{"from", human.TimeArgument(span.Earliest), "to", human.TimeArgument(span.Latest + 1)}
 }
 
 // offsetRemark explains why a list does not start at the requested offset, or returns "".

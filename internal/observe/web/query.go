@@ -13,7 +13,6 @@ import (
 	"unicode"
 
 	"tidemark/internal/human"
-	"tidemark/internal/observe/timeline"
 )
 
 // unset is the value of a number or time that the URL omits.
@@ -132,7 +131,7 @@ func (q *query) time(key string, into *int64) error {
 		err = fmt.Errorf(`%w: write it like "2026-11-30 14:03", "yesterday 14:00" or "2h ago"`, err)
 	}
 	if err == nil {
-		*into = timeline.ClampTimestamp(ms)
+		*into = max(ms, 0)
 	}
 	return err
 }

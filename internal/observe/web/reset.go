@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tidemark/internal/cluster/suggestion"
+	"tidemark/internal/human"
 	"tidemark/internal/human/printable"
 	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka/metadata"
@@ -26,7 +27,8 @@ type resetPanel struct {
 }
 
 func (v *view) resetPanel(image *metadata.Image, c *consumersPanel) *resetPanel {
-	r := &resetPanel{Kept: append(v.parameters(append([]string{"show"}, keptKeys...)...), parameter{"at", itoa(v.at)}),
+	kept := append(v.parameters(append([]string{"show"}, keptKeys...)...), parameter{"at", human.TimeArgument(v.at)})
+	r := &resetPanel{Kept: kept,
 		Moment: v.format(v.at, toFraction+" MST"), Group: v.values.Get("reset"), Open: v.values.Has("reset")}
 	for _, p := range v.shown {
 		if p.Marker != nil {

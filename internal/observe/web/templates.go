@@ -9,6 +9,7 @@ import (
 	"sync"
 	"text/template/parse"
 
+	"tidemark/internal/human"
 	"tidemark/internal/human/printable"
 )
 
@@ -29,6 +30,7 @@ var functions = template.FuncMap{
 	"number":    numFmt.Number,
 	"count":     numFmt.Count,
 	"span":      numFmt.Span,
+	"instant":   human.TimeArgument,
 	"style":     func() template.CSS { return template.CSS(style) },
 	"script":    func() template.JS { return template.JS(script) },
 	"printable": printableValue,

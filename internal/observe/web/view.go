@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 
 	"tidemark/internal/observe/timeline"
@@ -201,7 +202,9 @@ func (v *view) makeBars() {
 	if v.Last == unset {
 		return
 	}
-	from, to, now := v.from, v.to, v.now.UnixMilli()
+	// Lists and searches take any timestamp, but the time axis has an end.
+	axisEnd := timeline.ClampTimestamp(math.MaxInt64)
+	from, to, now := min(v.from, axisEnd-1), min(v.to, axisEnd), v.now.UnixMilli()
 	if to == unset {
 		to = v.Last + 1
 		if from != unset || now-v.Last < max(v.Last-v.First, timeline.Minute) {

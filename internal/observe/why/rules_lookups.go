@@ -90,7 +90,7 @@ func markersAhead(cs *clusterState, p *partition) *Finding {
 }
 
 // findCommand looks up a time. Unlike kafka-get-offsets, it also says where the records after a marker begin.
-func (cs *clusterState) findCommand(p *partition, at any) shell.Command {
+func (cs *clusterState) findCommand(p *partition, at string) shell.Command {
 	return cs.toolCommand("log find").Flag("--topic", p.Topic).Flag("--partition", p.Partition).Flag("--time", at)
 }
 

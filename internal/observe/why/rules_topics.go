@@ -76,7 +76,7 @@ func retentionWaits(cs *clusterState, p *partition) *Finding {
 	lookup := cs.toolCommand("kafka-get-offsets").
 		Flag("--topic-partitions", fmt.Sprintf("%s:%d", regexp.QuoteMeta(p.Topic), p.Partition)).Flag("--time", expiredMs)
 	if markersAhead(cs, p) != nil {
-		lookup = cs.findCommand(p, expiredMs)
+		lookup = cs.findCommand(p, human.TimeArgument(expiredMs))
 	}
 	return newFinding(Note, "%s still has records that are %s old, because retention.ms deletes whole segments, and the "+
 		"newest record of the first one expires only in %s.", p, numFmt.Span(cs.nowMs-p.FirstMs), numFmt.Span(dueMs)).
