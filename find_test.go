@@ -249,7 +249,8 @@ func TestFindHasOnlyCommittedRecordsByDefault(t *testing.T) {
 	var got []int64
 	var last error
 	for r, err := range l.Find(t.Context(), Query{}) {
-		if last = err; err == nil {
+		last = err
+		if err == nil {
 			got = append(got, r.Offset)
 		}
 	}
