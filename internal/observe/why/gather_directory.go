@@ -53,7 +53,7 @@ func DiagnoseDirs(ctx context.Context, d Disk, q Question) (*Report, error) {
 	g := &diskGatherer{newGatherer(d.FS, q, d.Now), d, siblings}
 	dirs := g.findLogDirs()
 	d.Settings.AddSearchDirs(dirs)
-	g.siblings = inspect.LongestReplicas(d.FS, siblings, d.Settings)
+	g.siblings = inspect.CurrentReplicas(d.FS, siblings, d.Settings)
 	g.readGroups()
 	g.selectGroups()
 	for _, dir := range dirs {

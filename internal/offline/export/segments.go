@@ -31,6 +31,8 @@ type SegmentsSummary struct {
 	CorruptParts int64  `json:"damagedBatches"` // corrupt parts of the range that were skipped
 	// Outside counts the exported records whose timestamps are outside the requested time range, if there is one.
 	Outside int64 `json:"outsideRecords"`
+	// Stable is below To if the export ends inside a transaction.
+	Stable int64 `json:"lastStableOffset"`
 }
 
 // ErrEmptyRange is the error of [Segments] for a range without records.
@@ -118,6 +120,7 @@ func (x *exporter) makeDir() error {
 func (x *exporter) copy(log scan.Log, o scan.Options) error {
 	err := scan.Batches(log, o, x.write)
 	if x.to != nil {
+		x.summary.Stable = x.to.LastStableOffset(x.to.EndOffset())
 		err = errors.Join(err, x.to.Close())
 	} else if err == nil {
 		err = ErrEmptyRange

@@ -42,6 +42,8 @@ type CatOptions struct {
 	State *CatState
 
 	chosen func(offset int64) bool // if set, [Print] drops the other matches
+	// matters, if set, drops a record before the conditions are tested. It runs on several goroutines at once.
+	matters func(*record.Record) bool
 }
 
 // CatState is what [Cat] has passed on so far.
@@ -154,9 +156,6 @@ func Extract(fsys vfs.FS, t target.Target, cfg commitlog.Config, o CatOptions, r
 func addingLines(t target.Target, add func(Line) error) func(*match) error {
 	tp := t.TopicPartition()
 	return func(found *match) error {
-		if found.err != nil {
-			return found.err
-		}
 		return add(Line{tp, found.info, found.key, found.text})
 	}
 }
@@ -220,23 +219,13 @@ func (c *catSink) take(m *matches) error {
 		if c.verdict != batchShown {
 			continue
 		}
-		if found.missed != nil {
-			c.warnOfNearMiss(found.missed)
-			continue
-		}
-		if found.undecoded != "" {
-			if !c.counted.covers(found.info.Offset) {
-				c.undecoded.add(found.info.Offset, found.undecoded)
+		if found.remark != nil {
+			if err := c.takeRemark(found); err != nil {
+				return err
 			}
 			continue
 		}
-		if found.failure != nil {
-			if c.warned.add(*found.failure) {
-				c.o.warn(found.failure.text(c.target))
-			}
-			continue
-		}
-		if found.err == nil && c.o.chosen != nil && !c.o.chosen(found.info.Offset) {
+		if c.o.chosen != nil && !c.o.chosen(found.info.Offset) {
 			continue
 		}
 		if err := c.pass(found); err != nil {
@@ -248,6 +237,22 @@ func (c *catSink) take(m *matches) error {
 		return nil
 	}
 	return c.flush()
+}
+
+func (c *catSink) takeRemark(found *match) error {
+	switch {
+	case found.missed != nil:
+		c.warnOfNearMiss(found.missed)
+	case found.undecoded != "":
+		if !c.counted.covers(found.info.Offset) {
+			c.undecoded.add(found.info.Offset, found.undecoded)
+		}
+	case found.failure != nil:
+		if c.warned.add(*found.failure) {
+			c.o.warn(found.failure.text(c.target))
+		}
+	}
+	return found.err
 }
 
 // pass hands a match to the caller, and returns [scan.ErrStop] at the limit.

@@ -12,10 +12,12 @@ import (
 // filter is the part of [Cat] that needs only one record at a time. It is safe for concurrent use.
 type filter struct {
 	Conditions
-	required []*Term // a batch is skipped unless it has the literals of each
-	control  bool
-	registry *schemas.Registry // may be nil
-	topic    string
+	required   []*Term // a batch is skipped unless it has the literals of each
+	control    bool
+	matters    func(*record.Record) bool // may be nil
+	selectsAll bool
+	registry   *schemas.Registry // may be nil
+	topic      string
 
 	// If both format and extract are nil, records are kept unformatted.
 	format    Format
@@ -28,6 +30,8 @@ func (f *filter) use(o *CatOptions, topic string) {
 	f.Conditions = o.Conditions
 	f.control = o.Control
 	f.topic = topic
+	f.matters = o.matters
+	f.selectsAll = o.Empty()
 	if !f.Invert && f.registry == nil {
 		f.required = f.terms()
 	}
@@ -53,14 +57,19 @@ type matches struct {
 	grown   int            // bytes of memory added by the current record
 }
 
-// match is a record that passed the filter, its text, a decoding failure, or a near miss.
+// match is a record that passed the filter, its text, or a remark.
 type match struct {
 	batch   int // index in matches.batches
 	record  *DecodedRecord
 	key     []byte
 	text    []byte
 	info    LineInfo // set with text
-	err     error    // formatting error
+	*remark          // nil for a selected record
+}
+
+// A remark is a result that is not a selected record. One of its fields is set.
+type remark struct {
+	err     error // formatting error
 	failure *decodeFailure
 	missed  *missedRecord
 	// undecoded is why the record at info.Offset cannot be compared.
@@ -68,7 +77,7 @@ type match struct {
 }
 
 // mayBeSelected is false for a near miss and a decoding failure, which only cause warnings.
-func (m *match) mayBeSelected() bool { return m.missed == nil && m.failure == nil }
+func (m *match) mayBeSelected() bool { return m.remark == nil || m.missed == nil && m.failure == nil }
 
 type missedRecord struct {
 	offset        int64
@@ -116,17 +125,25 @@ func (m *matches) Batch(h *record.Header, entry []byte, again bool) bool {
 
 // Add applies the conditions to a record.
 func (m *matches) Add(r *record.Record) (bytes int) {
+	if m.matters != nil && !m.matters(r) {
+		return 0
+	}
 	m.grown = 0
 	e := &m.current
+	if m.selectsAll && m.extract != nil { // counting a whole log should cost little more than decoding it
+		m.keepRecord(r, e)
+		return m.grown
+	}
 	m.evaluate(e, m.batch, r, m)
 	if e.outcome() == nearMiss && !m.missed {
 		m.missed = !m.batch.IsTransactional()
-		m.keep(match{missed: &missedRecord{r.Offset, e.byKey, e.byGrep}}, int(unsafe.Sizeof(missedRecord{})))
+		m.keep(match{remark: &remark{missed: &missedRecord{r.Offset, e.byKey, e.byGrep}}},
+			int(unsafe.Sizeof(missedRecord{})))
 	}
 	if m.selects(e) {
 		m.keepRecord(r, e)
 	} else if e.undecided != "" {
-		m.keep(match{undecoded: e.undecided, info: LineInfo{Offset: r.Offset}}, len(e.undecided))
+		m.keep(match{remark: &remark{undecoded: e.undecided}, info: LineInfo{Offset: r.Offset}}, len(e.undecided))
 	}
 	return m.grown
 }
@@ -165,7 +182,7 @@ func (m *matches) keepRecord(r *record.Record, e *evaluation) {
 	text, err := m.format(m.text, &m.view)
 	m.view = DecodedRecord{}
 	if err != nil {
-		m.keep(match{err: err}, 0)
+		m.keep(match{remark: &remark{err: err}}, 0)
 		return
 	}
 	m.text = text
@@ -215,7 +232,7 @@ func (m *matches) decode(r *record.Record, partOf func(topic string) schemas.Par
 // suppress later ones, because the transaction may be aborted.
 func (m *matches) note(f decodeFailure) {
 	if f.reason != "" && (m.batch.IsTransactional() || m.failures.add(f)) {
-		m.keep(match{failure: new(f)}, len(f.reason))
+		m.keep(match{remark: &remark{failure: new(f)}}, len(f.reason))
 	}
 }
 

@@ -45,7 +45,7 @@ func CheckCompaction(fsys vfs.FS, t target.Target, settings *target.Settings, r 
 		verb = "may have"
 	}
 	if r.ToTime != nil {
-		largest, err := largestTimestampBefore(log, cleanedTo, nil)
+		largest, err := largestTimestampBefore(fsys, t, cfg, cleanedTo, CatOptions{})
 		if err != nil {
 			return nil, err
 		}
@@ -112,7 +112,9 @@ func (c compactionCheck) cleanedPast(r Range, state compactionState) (int64, err
 		if err != nil {
 			return 0, err
 		}
-		from = max(from, first-1) // the first records of the range may be gone
+		if from, err = c.lastDataOffset(from, first); err != nil { // the first records of the range may be gone
+			return 0, err
+		}
 	}
 	to := cleanedTo
 	if !state.policyKnown {
@@ -131,7 +133,7 @@ func (c compactionCheck) firstAt(ms *int64, from, to int64) (int64, error) {
 		return to, nil
 	}
 	first := to
-	options := quietScan(Range{FromOffset: &from, ToOffset: &to, FromTime: ms}, nil)
+	options := quietScan(Range{FromOffset: &from, ToOffset: &to, FromTime: ms})
 	err := scan.Records(c.log, options, scan.EmptyOffsetSpan, func(part *scan.OffsetSpan) error {
 		if part.Records == 0 {
 			return nil
@@ -142,10 +144,29 @@ func (c compactionCheck) firstAt(ms *int64, from, to int64) (int64, error) {
 	return first, err
 }
 
+// lastDataOffset returns the last offset of a data batch with records in [from, to), or else from.
+func (c compactionCheck) lastDataOffset(from, to int64) (int64, error) {
+	for size := int64(1); from < to; size *= 16 {
+		start, last := max(from, to-size), int64(-1)
+		options := quietScan(Range{FromOffset: &start, ToOffset: &to})
+		err := scan.Batches(c.log, options, func(h *record.Header, _ []byte) error {
+			if !h.IsControl() && h.Count != 0 {
+				last = min(h.LastOffset, to-1)
+			}
+			return nil
+		})
+		if err != nil || last >= 0 {
+			return last, err
+		}
+		to = start
+	}
+	return from, nil
+}
+
 // hasGap reports whether one of the offsets [from, to) has no record.
 func (c compactionCheck) hasGap(from, to int64) (bool, error) {
 	next, found := from, false
-	options := quietScan(Range{FromOffset: &from, ToOffset: &to}, nil)
+	options := quietScan(Range{FromOffset: &from, ToOffset: &to})
 	options.OnCorruption = func(error) error {
 		next = to // the skipped offsets are no gap
 		return nil
@@ -161,25 +182,27 @@ func (c compactionCheck) hasGap(from, to int64) (bool, error) {
 }
 
 // quietScan returns the options of a scan beside a search, which itself reports corruption.
-func quietScan(r Range, usage *scan.Usage) scan.Options {
-	return scan.Options{Range: r, Usage: usage, OnCorruption: func(error) error { return nil }}
+func quietScan(r Range) scan.Options {
+	return scan.Options{Range: r, OnCorruption: func(error) error { return nil }}
 }
 
-// largestTimestampBefore returns the largest timestamp of the data batches below an offset, or -1. The last batches
-// usually have it, or let the indexes skip most of the others.
-func largestTimestampBefore(log scan.Log, end int64, usage *scan.Usage) (int64, error) {
+// largestTimestampBefore returns the largest timestamp of the data records below an offset, or -1. It uses only the
+// isolation and the usage of o. The last records usually have that timestamp, or let the indexes skip most of the others.
+func largestTimestampBefore(fsys vfs.FS, t target.Target, cfg commitlog.Config, end int64, o CatOptions,
+) (int64, error) {
 	const lastOffsets = 64
 	largest := record.NoTimestamp
-	visit := func(h *record.Header, _ []byte) error {
-		if !h.IsControl() {
-			largest = max(largest, h.MaxTimestamp)
-		}
-		return nil
+	read := func(r Range) error {
+		options := CatOptions{Range: r, Committed: o.Committed, Usage: o.Usage, Omit: func(target.Omission) {}}
+		return Extract(fsys, t, cfg, options, nil, nil, func(l Line) error {
+			largest = max(largest, l.Timestamp)
+			return nil
+		})
 	}
 	last := end - lastOffsets
-	if err := scan.Batches(log, quietScan(Range{FromOffset: &last, ToOffset: &end}, usage), visit); err != nil {
+	if err := read(Range{FromOffset: &last, ToOffset: &end}); err != nil {
 		return largest, err
 	}
-	err := scan.Batches(log, quietScan(Range{ToOffset: &last, FromTime: new(largest + 1)}, usage), visit)
+	err := read(Range{ToOffset: &last, FromTime: new(largest + 1)})
 	return largest, err
 }

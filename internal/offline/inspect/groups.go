@@ -99,28 +99,3 @@ func WithSiblings(fsys vfs.FS, targets []target.Target) ([]target.Target, error)
 	all, err := target.Resolve(fsys, paths)
 	return slices.DeleteFunc(all, func(t target.Target) bool { return t.State != layout.Live || t.IsMetadata() }), err
 }
-
-// LongestReplicas returns the replica with the highest log end offset for each partition. Topics with the same name but
-// different ids count as different topics.
-func LongestReplicas(fsys vfs.FS, targets []target.Target, settings *target.Settings) (out []target.Target) {
-	end := func(t target.Target) int64 {
-		log, err := target.OpenLog(fsys, t, commitlog.DefaultConfig())
-		if err != nil {
-			return -1
-		}
-		defer log.Close()
-		return log.EndOffset()
-	}
-	indexOf := map[string]int{}
-	for _, t := range targets {
-		id, _ := settings.TopicID(t)
-		key := string(id[:]) + t.Name()
-		if i, seen := indexOf[key]; !seen {
-			indexOf[key] = len(out)
-			out = append(out, t)
-		} else if end(t) > end(out[i]) {
-			out[i] = t
-		}
-	}
-	return out
-}

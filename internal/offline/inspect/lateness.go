@@ -39,7 +39,7 @@ func (l *Lateness) Scan(fsys vfs.FS, t target.Target, cfg commitlog.Config, o Ca
 		return err
 	}
 	defer log.Close()
-	streamTime, err := largestTimestampBefore(log, span.From, o.Usage)
+	streamTime, err := largestTimestampBefore(fsys, t, cfg, span.From, o)
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (l *Lateness) Scan(fsys vfs.FS, t target.Target, cfg commitlog.Config, o Ca
 		return out
 	}
 	between := CatOptions{Range: Range{FromOffset: &span.From, ToOffset: &span.To}, Committed: o.Committed,
-		Usage: o.Usage}
+		Usage: o.Usage, Omit: func(target.Omission) {}} // the first pass has reported what concerns the selection
 	return Extract(fsys, t, cfg, between, nil, mark, func(found Line) error {
 		streamTime = max(streamTime, found.Timestamp)
 		if len(found.Text) > 0 && found.Timestamp >= 0 {

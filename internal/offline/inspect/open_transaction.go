@@ -8,6 +8,7 @@ import (
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
 	"tidemark/record"
+	"tidemark/vfs"
 )
 
 const transactionPollInterval = 50 * time.Millisecond
@@ -50,7 +51,7 @@ func (w *TransactionWait) until(ended func() (bool, error)) error {
 
 // awaitInFiles classifies an unstable batch again, while the running broker ends its transactions.
 func (c *catSink) awaitInFiles(h *record.Header) error {
-	if running, _, _ := target.LockHolder(c.fs, c.target.LogDir); !running { // the omission is reported in any case
+	if !isRunning(c.target) {
 		return nil
 	}
 	return c.o.Wait.until(func() (bool, error) {
@@ -63,6 +64,16 @@ func (c *catSink) awaitInFiles(h *record.Header) error {
 		c.verdict, err = view.classify(*h)
 		return c.verdict != batchUnstable, err
 	})
+}
+
+// isRunning reports whether a broker may still write to a partition. It asks the real file system, because those that
+// count reads or mount a bucket show no locks.
+func isRunning(t target.Target) bool {
+	if _, inCluster := t.Source.(Leader); inCluster {
+		return true
+	}
+	running, _, _ := target.LockHolder(vfs.OS(), t.LogDir) // after an error, the search just does not wait
+	return running
 }
 
 // readUnstable continues a read_committed search of a [scan.Source], which has ended at the last stable offset.
@@ -119,6 +130,10 @@ func (c *catSink) selectsAny(log scan.Log, options scan.Options, f *filter) (fou
 }
 
 func (c *catSink) omitUnstable(from int64) {
-	c.o.omit(c.target.OmitOffsets(target.OpenTransaction, from, -1, "an open transaction holds back selected records "+
-		"from offset %d on; try again when it has ended, or pass --isolation read_uncommitted", from))
+	advice := "its marker is not in this copy of the log, so pass --isolation read_uncommitted to see them"
+	if isRunning(c.target) {
+		advice = "try again when it has ended, or pass --isolation read_uncommitted"
+	}
+	c.o.omit(c.target.OmitOffsets(target.OpenTransaction, from, -1,
+		"an open transaction holds back selected records from offset %d on; %s", from, advice))
 }

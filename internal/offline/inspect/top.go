@@ -43,15 +43,16 @@ func (t *LargestRecords) Scan(fsys vfs.FS, from target.Target, cfg commitlog.Con
 	registry *schemas.Registry) error {
 	var floor atomic.Int64
 	floor.Store(t.floor())
+	ranked := slices.Index([]string{"key", "value", "headers"}, t.By)
+	o.matters = func(r *record.Record) bool {
+		sizes := sizesOf(r)
+		if ranked >= 0 {
+			return sizes[ranked] > floor.Load()
+		}
+		return sizes[0]+sizes[1]+sizes[2] > floor.Load()
+	}
 	describe := func(out []byte, _ *record.Header, r *record.Record) []byte {
-		sizes := [3]int64{int64(len(r.Key)), int64(len(r.Value))}
-		for _, h := range r.Headers {
-			sizes[2] += int64(len(h.Key) + len(h.Value))
-		}
-		if l := withSizes(sizes); t.size(&l) <= floor.Load() {
-			return out
-		}
-		for _, n := range sizes {
+		for _, n := range sizesOf(r) {
 			out = binary.BigEndian.AppendUint32(out, uint32(n))
 		}
 		if r.Key == nil {
@@ -60,10 +61,8 @@ func (t *LargestRecords) Scan(fsys vfs.FS, from target.Target, cfg commitlog.Con
 		return append(append(out, hasKey), startOf(r.Key, maxKeyStart)...)
 	}
 	return Extract(fsys, from, cfg, o, registry, describe, func(found Line) error {
-		if len(found.Text) > 0 {
-			t.insert(parseLarge(found))
-			floor.Store(t.floor())
-		}
+		t.insert(parseLarge(found))
+		floor.Store(t.floor())
 		return nil
 	})
 }
@@ -73,7 +72,15 @@ const (
 	hasKey      = 1 // precedes the key in the text of a line, because a null key differs from an empty one
 )
 
-// withSizes takes the sizes of the key, the value and the headers.
+// sizesOf returns the sizes of the key, the value and the headers.
+func sizesOf(r *record.Record) [3]int64 {
+	sizes := [3]int64{int64(len(r.Key)), int64(len(r.Value))}
+	for _, h := range r.Headers {
+		sizes[2] += int64(len(h.Key) + len(h.Value))
+	}
+	return sizes
+}
+
 func withSizes(sizes [3]int64) LargeRecord {
 	return LargeRecord{Type: "large", KeyBytes: sizes[0], ValueBytes: sizes[1], HeaderBytes: sizes[2],
 		Bytes: sizes[0] + sizes[1] + sizes[2]}

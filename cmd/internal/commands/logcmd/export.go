@@ -111,6 +111,10 @@ func (o *options) exportLog(from partitionScan, out string) (found bool, err err
 		return false, fmt.Errorf("export %s: %w", from.target.Name(), err)
 	}
 	o.omitCorrupt(from.target, s.CorruptParts)
+	if s.Stable < s.To {
+		fmt.Fprintf(o.Env.Stderr, "note: %s: the export ends inside a transaction, so read_committed stops at offset %d in "+
+			"it; for exactly the committed records, use --format parquet or tidemark log replay\n", s.Dir, s.Stable)
+	}
 	if o.JSON {
 		return true, o.emitFor(from.target, s)
 	}

@@ -102,7 +102,7 @@ func (o *options) positionsInFiles(args, ids []string) (in input, all []*inspect
 	}
 	o.omit(settings.OmittedPartitions(target.Selection{Found: in.targets, LogDirs: target.LogDirs(o.FS, args),
 		Topic: func(name string) bool { return name == kafka.OffsetsTopic }, Partition: func(int32) bool { return true }})...)
-	in.targets = inspect.LongestReplicas(o.FS, in.targets, settings)
+	in.targets = inspect.CurrentReplicas(o.FS, in.targets, settings)
 	if all, status = o.readPositions(in); isFatal(status) {
 		return in, nil, status
 	}

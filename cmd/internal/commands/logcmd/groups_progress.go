@@ -41,8 +41,11 @@ func (s *selection) printProgress(positions []*inspect.GroupPosition) error {
 		selected[scan.target.Topic] += total
 		return err
 	})
+	if s.readsCluster() {
+		fmt.Fprintln(s.Env.Stderr, "note: the cluster shows only the groups that you may describe")
+	}
 	if len(all) == 0 {
-		fmt.Fprintln(s.Env.Stderr, "note: no group has committed an offset in the selected partitions")
+		fmt.Fprintln(s.Env.Stderr, "note: found no group with a committed offset in the selected partitions")
 	}
 	for _, p := range all {
 		p.Selected = selected[p.Topic]

@@ -87,7 +87,7 @@ func TestOnlySelectedPartitionsCountAsOmitted(t *testing.T) {
 	for _, dir := range []string{n1 + "/copies-0", n1 + "/copies-1", n2 + "/copies-2"} {
 		once += expectLog(t, "cat --json "+dir, 0)
 	}
-	if got := expectLog(t, "cat --json --topic copies "+n1+" "+n2+" "+n3, 0, "its longest replica"); got != once {
+	if got := expectLog(t, "cat --json --topic copies "+n1+" "+n2+" "+n3, 0, "its most recent replica"); got != once {
 		t.Errorf("got %d lines from all replicas, want %d", strings.Count(got, "\n"), strings.Count(once, "\n"))
 	}
 	expectComplete(t, "cat --topic copies --partition 0,1", n1)

@@ -73,23 +73,21 @@ func (o *options) newSelection(args []string, in input, flags selectionFlags) (s
 }
 
 // withoutCopies keeps one directory for each partition, so that no record is selected twice. Several brokers have
-// replicas of a partition, and a log directory can also hold an unused copy or a deleted topic of the same name. A
-// directory that the user has named is always kept.
+// replicas of a partition, and a log directory can also hold an unused copy or a deleted topic of the same name.
 func (o *options) withoutCopies(in input) []target.Target {
 	if o.readsCluster() {
 		return in.targets
 	}
-	inUse := slices.DeleteFunc(slices.Clone(in.targets), func(t target.Target) bool {
-		return t.Named() || t.State != layout.Live
-	})
-	chosenDirs, chosenNames := map[string]bool{}, map[string]bool{}
-	for _, t := range inspect.LongestReplicas(o.FS, inUse, in.settings) {
+	isReplica := func(t target.Target) bool { return t.State == layout.Live && t.LogDir != "" && t.Segments == nil }
+	replicas := slices.DeleteFunc(slices.Clone(in.targets), func(t target.Target) bool { return !isReplica(t) })
+	chosenDirs, chosenTopics := map[string]bool{}, map[string]bool{}
+	for _, t := range inspect.CurrentReplicas(o.FS, replicas, in.settings) {
 		chosenDirs[t.Dir] = true
-		chosenNames[t.Name()] = true
+		chosenTopics[t.Topic] = true
 	}
 	var skipped []string
 	kept := slices.DeleteFunc(in.targets, func(t target.Target) bool {
-		isCopy := !t.Named() && chosenNames[t.Name()] && !chosenDirs[t.Dir]
+		isCopy := isReplica(t) && !chosenDirs[t.Dir] || t.State != layout.Live && !t.Named() && chosenTopics[t.Topic]
 		if isCopy {
 			skipped = append(skipped, t.Dir)
 			o.omitted.forget(t.Dir)
@@ -97,8 +95,8 @@ func (o *options) withoutCopies(in input) []target.Target {
 		return isCopy
 	})
 	if len(skipped) > 0 {
-		fmt.Fprintf(o.Env.Stderr, "note: each partition is read from its longest replica; to read %s instead, specify "+
-			"that directory\n", human.List(skipped))
+		fmt.Fprintf(o.Env.Stderr, "note: each partition is read from its most recent replica; to read %s instead, specify "+
+			"only that directory\n", human.List(skipped))
 	}
 	return kept
 }

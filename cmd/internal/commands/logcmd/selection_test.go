@@ -236,7 +236,7 @@ func TestOpenTransactionCountsOnlyIfItHoldsSelectedRecordsBack(t *testing.T) {
 		return nil
 	}})
 	var inFiles sync.WaitGroup
-	inFiles.Go(func() { expectLog(t, "cat --topic orders --format raw "+n.dir, 0, "old\nnew\n") })
+	inFiles.Go(func() { expectLog(t, "cat --topic orders --format raw --explain "+n.dir, 0, "old\nnew\n") })
 	expectLog(t, "cat --topic orders --format raw"+cluster, 0, "old\nnew\n")
 	inFiles.Wait()
 }
@@ -277,4 +277,69 @@ func TestRangeThatCompactionHasPassedIsPartial(t *testing.T) {
 	check(" --zone UTC --bootstrap-server "+b.Addr(), 50)
 	hideFindRanges(b)
 	check(" --zone UTC --bootstrap-server "+b.Addr(), 60)
+}
+
+func TestCompactedRangeBeforeAMarkerIsPartial(t *testing.T) {
+	n := newSearchNode(t, map[string]int32{"orders": 1})
+	l := n.openLog(kafka.TopicPartition{Topic: "orders"}, 1<<20)
+	for _, ms := range []int64{searchEpoch, searchEpoch + 60_000} {
+		l.append(1, record.None, record.Record{Key: []byte("k"), Value: []byte("v"), Timestamp: ms})
+		l.endTransaction(1, true)
+	}
+	l.rollAndIndex()
+	l.compact()
+	must.Succeed(t, l.log.Close())
+	alone := t.TempDir() + "/orders-0"
+	must.Succeed(t, os.CopyFS(alone, os.DirFS(n.dir+"/orders-0")))
+	expectOmitted(t, "compacted", "may have passed", fmt.Sprint("cat --from ", searchEpoch, " --to ", searchEpoch+1), alone)
+}
+
+func TestAbortedRecordMakesNoOtherLate(t *testing.T) {
+	n := newSearchNode(t, map[string]int32{"orders": 1})
+	l := n.openLog(kafka.TopicPartition{Topic: "orders"}, 1<<20)
+	l.append(1, record.None, record.Record{Timestamp: searchEpoch + 60_000})
+	l.endTransaction(1, false)
+	l.append(0, record.None, record.Record{Timestamp: searchEpoch})
+	must.Succeed(t, l.log.Close())
+	expectLog(t, "histogram --lateness --topic orders "+n.dir, 0, "0 of 1 record")
+	expectLog(t, "export --to 1 --topic orders -o "+t.TempDir()+" "+n.dir, 0, "ends inside a transaction")
+}
+
+func TestMostRecentReplicaIsRead(t *testing.T) {
+	n := newSearchNode(t, map[string]int32{"orders": 1})
+	tp := kafka.TopicPartition{Topic: "orders"}
+	copyOf := func(from searchNode) searchNode {
+		other := searchNode{t, t.TempDir()}
+		must.Succeed(t, os.CopyFS(other.dir, os.DirFS(from.dir)))
+		return other
+	}
+	write := func(node searchNode, epoch int32, values ...string) {
+		l := node.openLog(tp, 1<<20)
+		for _, value := range values {
+			o := l.options(0)
+			o.LeaderEpoch = epoch
+			b := record.NewBuilder(o)
+			must.Succeed(t, b.Append(searchEpoch, nil, []byte(value), nil))
+			must.Value(l.log.AppendAsFollower(b.Bytes()))
+		}
+		must.Succeed(t, l.log.Close())
+	}
+	write(n, 5, "common")
+	diverged := copyOf(n)
+	write(diverged, 5, "lost", "lost")
+	write(n, 6, "acknowledged")
+	expect := func(want string, paths ...string) {
+		t.Helper()
+		if got := expectLog(t, "cat --format raw --topic orders "+strings.Join(paths, " "), 0, "most recent"); got != want {
+			t.Errorf("%v: got %q, want %q", paths, got, want)
+		}
+	}
+	expect("common\nacknowledged\n", diverged.dir, n.dir)
+	expect("common\nacknowledged\n", n.dir+"/orders-0", diverged.dir+"/orders-0")
+
+	b := n.start()
+	must.Value(kadm.NewClient(tieredNode{T: t}.dial(b.Addr())).DeleteTopic(t.Context(), "orders"))
+	must.Succeed(t, b.CreateTopic(t.Context(), "orders", 1, nil), b.Close())
+	write(n, 0, "new")
+	expect("new\n", diverged.dir, n.dir)
 }

@@ -95,6 +95,8 @@ func (s *selection) topShares(by string, valueOf func(*inspect.DecodedRecord) []
 	return cmp.Or(s.printShares(by, lines, total), err)
 }
 
+const noValue = "(none)"
+
 func (s *selection) printShares(by string, lines []shareLine, total shareTotal) error {
 	if s.JSON {
 		for _, l := range lines {
@@ -111,9 +113,12 @@ func (s *selection) printShares(by string, lines []shareLine, total shareTotal) 
 		if l.Estimated {
 			mark = "~"
 		}
-		if l.Value == nil {
-			value = "(none)"
-		} else if l.Truncated {
+		switch {
+		case l.Value == nil:
+			value = noValue
+		case value == noValue:
+			value = strconv.Quote(value)
+		case l.Truncated:
 			value += "…"
 		}
 		fmt.Fprintf(w, "%s%d\t%[1]s%[3]d\t%[1]s%.1[4]f%%\t%[5]s\n", mark, l.Records, l.Bytes, 100*l.Share, value)
