@@ -35,7 +35,7 @@ func ParseTime(text string, zone *time.Location, now time.Time, warn func(string
 // TimeArgument returns a text that [ParseTime] reads as exactly these milliseconds, in any zone.
 func TimeArgument(ms int64) string {
 	text := strconv.FormatInt(ms, 10)
-	if _, spelled := digitDate(ms, time.UTC); spelled == "" {
+	if _, spelled := digitDate(ms, time.UTC); spelled == "" && (ms == 0 || ms >= secondsIn1970) {
 		if parsed, err := inferUnit(ms, time.UTC); err == nil && parsed == ms {
 			return text
 		}
@@ -82,7 +82,11 @@ func (p *timeParser) parse(text string) (int64, error) {
 		return ms, err
 	}
 	if n, ok := parseNumber(text); ok {
-		return inferUnit(n, p.now.Location())
+		ms, err := inferUnit(n, p.now.Location())
+		if 0 < ms && ms < secondsIn1970 {
+			p.warnf("%d is read as milliseconds since 1970, not as a year or an offset; to confirm that, give ms:%[1]d", n)
+		}
+		return ms, err
 	}
 	if seconds, ok := strings.CutPrefix(text, "@"); ok && strings.Trim(seconds, "0123456789.") == "" {
 		d, err := time.ParseDuration(seconds + "s")

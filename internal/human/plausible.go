@@ -61,6 +61,8 @@ func guessMs(n int64) int64 {
 	return n / int64(time.Millisecond/unit)
 }
 
+const secondsIn1970 = 365 * 24 * 60 * 60
+
 // inferUnit returns the milliseconds of a number that is given as a time. A number that is a recent time in one unit
 // has that unit. One that is a time in 1970 both as seconds and as milliseconds comes from test data, and stays as it
 // is.
@@ -68,7 +70,6 @@ func inferUnit(n int64, zone *time.Location) (int64, error) {
 	if ms, ok := ResemblesTime(n, zone); ok {
 		return ms, nil
 	}
-	const secondsIn1970 = 365 * 24 * 60 * 60
 	switch unit, name := GuessUnit(n); {
 	case n < 0:
 		return 0, fmt.Errorf("is negative: for the ends of a log, give earliest or latest; a relative time needs a unit, "+

@@ -20,6 +20,7 @@ import (
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/segment"
+	"tidemark/internal/storage/tier"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -143,6 +144,9 @@ func (c *cutter) reportOtherPlaces(targets []target.Target, changedTopics []stri
 	if err := c.reportOtherDirs(targets); err != nil {
 		return err
 	}
+	if err := c.reportDeletedTiers(targets); err != nil {
+		return err
+	}
 	c.reportOtherReplicas(targets)
 	absent := map[bool]map[string]bool{false: {}, true: {}} // by whether they are on other brokers
 	for _, o := range c.Absent {
@@ -165,6 +169,41 @@ func (c *cutter) reportOtherPlaces(targets []target.Target, changedTopics []stri
 		}
 		c.warn("backups", "any backups, exports and copies still have the records. Existing restore points keep them until "+
 			"they expire, and new ones get them too, until you run: %s", command)
+	} else {
+		c.warn("backups", "backups, exports and copies were not searched, and may have records that the log no longer has")
+	}
+	return nil
+}
+
+// reportDeletedTiers reports the deleted topics whose records an undelete could bring back from tiered storage. If the
+// metadata log no longer has the deletion, any topic of a cluster with tiered storage counts.
+func (c *cutter) reportDeletedTiers(targets []target.Target) error {
+	deletions, tiered := map[string]map[kafka.UUID]*deletedTopic{}, map[string]bool{}
+	for _, t := range targets {
+		if t.State != layout.Deleted || t.LogDir == "" {
+			continue
+		}
+		stored := c.Settings.Metadata(t.LogDir)
+		if stored.Image.Topic(tier.MetadataTopic) == nil {
+			continue
+		}
+		if deletions[stored.LogDir] == nil {
+			found, err := c.readDeletions(stored.LogDir)
+			if err != nil {
+				return err
+			}
+			deletions[stored.LogDir] = found
+		}
+		id, _ := checkpoint.ReadPartitionMetadata(c.FS, filepath.Join(t.Dir, layout.PartitionMetadataFile))
+		deleted := deletions[stored.LogDir][id]
+		if stored.Image.TopicByID(id) == nil && (deleted == nil || target.IsTiered(deleted.configs)) {
+			tiered[t.Topic] = true
+		}
+	}
+	if len(tiered) > 0 {
+		c.warnIncomplete("tiered", "tiered storage may still have records of the deleted %s, and is not searched or "+
+			"changed: an undelete would bring them back, until a broker has deleted the remote segments",
+			shortList(slices.Sorted(maps.Keys(tiered))))
 	}
 	return nil
 }
@@ -204,8 +243,8 @@ func (c *cutter) reportOtherDirs(targets []target.Target) error {
 			for _, id := range broker.LogDirs {
 				if !given[id] {
 					given[id] = true
-					c.warn("other-log-dirs", "the log directory with directory.id %v was not searched; it may have deleted or "+
-						"moved copies of these partitions", id)
+					c.warnIncomplete("other-log-dirs", "the log directory with directory.id %v was not searched, and may have "+
+						"deleted or moved copies of these partitions: specify all of log.dirs", id)
 				}
 			}
 		}

@@ -35,7 +35,7 @@ type deletedTopic struct {
 // findDeleted returns the deleted topics, sorted by name and deletion time. They come from the history in the metadata
 // log, and from directories with a topic id that the metadata does not know.
 func (p *planRunner) findDeleted(n *node) ([]*deletedTopic, error) {
-	topics, err := p.readDeletions(n)
+	topics, err := p.readDeletions(n.home.path)
 	if err != nil {
 		return nil, err
 	}
@@ -67,10 +67,10 @@ const maxPartitions = 50_000
 
 // readDeletions returns the topics whose deletion is still in the metadata log, by id. It also notes when a later topic
 // took the name of each.
-func (p *planRunner) readDeletions(n *node) (map[kafka.UUID]*deletedTopic, error) {
+func (p *planRunner) readDeletions(metadataHome string) (map[kafka.UUID]*deletedTopic, error) {
 	topics, unused := map[kafka.UUID]*deletedTopic{}, map[string]*deletedTopic{} // unused: names not yet reused
 	created := map[kafka.UUID]int64{}
-	_, err := metalog.ReadHistory(p.FS, n.home.path, func(before *metadata.Image, b metadata.Batch) bool {
+	_, err := metalog.ReadHistory(p.FS, metadataHome, func(before *metadata.Image, b metadata.Batch) bool {
 		for i, r := range b.Records {
 			switch r := r.Body.(type) {
 			case *metadata.TopicRecord:

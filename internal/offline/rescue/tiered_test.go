@@ -155,6 +155,13 @@ func (n tieredNode) testCut(t *testing.T) {
 	same(t, "objects", objects, n.objects(t, "cold"))
 	same(t, "only the local record goes", n.seen.without(func(key, _ string) bool { return key == "cold 0 @29" }),
 		n.tieredView(t))
+
+	n.serve(t, startTiered, func(c *client) { c.delete("cold") })
+	n.warns(t, func(d disk, o Options) (*Summary, error) {
+		targets, err := WithDeletedDirs(d.fs, d.dirs, nil)
+		check(t, err)
+		return Cut(t.Context(), targets, o, CutOptions{Keys: [][]byte{[]byte("k3")}})
+	}, "tiered")
 }
 
 // testRepair loses the epochs of the remote segments, which only a broker can restore.

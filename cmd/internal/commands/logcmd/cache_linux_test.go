@@ -88,7 +88,7 @@ func (n *runningNode) advice(command string) (found indexstats.Advice) {
 	for _, a := range result.Advice {
 		if a.Configs != "" && found.Configs != "" {
 			n.Errorf("conflicting advice: %+v", result.Advice)
-		} else if a.Configs != "" {
+		} else if a.Configs != "" || found.Cause == "" && strings.HasSuffix(a.Fix, indexstats.AppendTimeAdvice) {
 			found = a
 		}
 	}
@@ -207,7 +207,10 @@ func TestTimestampAdviceWorks(t *testing.T) {
 			before, copied := write(), &runningNode{T: t, dir: t.TempDir()}
 			must.Succeed(t, os.CopyFS(copied.dir+"/t-0", os.DirFS(n.dir+"/t-0")))
 			a := copied.advice("stats")
-			n.alter(a.Configs)
+			if !strings.HasSuffix(a.Fix, indexstats.AppendTimeAdvice) || a.Configs != "" {
+				t.Fatalf("LogAppendTime must be only the last resort: %+v", a)
+			}
+			n.alter("message.timestamp.type=LogAppendTime")
 			if after := write(); a.Cause != cause || after.None+after.OutOfOrder != before.None+before.OutOfOrder {
 				t.Errorf("%+v before and %+v after %+v", before, after, a)
 			}

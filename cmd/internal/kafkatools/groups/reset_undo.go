@@ -71,6 +71,11 @@ func (c *client) applyPlan(ctx context.Context, plan resetPlan) error {
 		return nil
 	}
 	_, failure, err := c.deleteOffsetsOf(ctx, plan.group, deletions)
+	if failure == nil && err == nil {
+		return nil
+	}
+	c.env.Advise("%d offsets were committed, but the %d rows with none were not all applied; they delete offsets, which "+
+		"needs Delete permission on the group", len(commits), len(deletions))
 	if failure != nil {
 		return failure
 	}
