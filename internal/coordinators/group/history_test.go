@@ -41,6 +41,28 @@ func TestEarlierCommitShowsThePaceOfThePresentRun(t *testing.T) {
 	}
 }
 
+func TestResetsDoNotCountAsReading(t *testing.T) {
+	offsets, at := offsetTable{}, int64(0)
+	commit := func(leaderEpoch int32) Committed {
+		at += 12_000
+		offsets.put("g", "t", 0, Offset{Commit: stored.Commit{Offset: at, CommitMs: at, LeaderEpoch: leaderEpoch}})
+		o, _ := offsets.get("g", "t", 0)
+		return o.committed("t", 0)
+	}
+	commit(3)
+	if c := commit(3); c.MayBeReset || c.Earlier.AtMs == 0 {
+		t.Errorf("a consumer: %+v", c)
+	}
+	if c := commit(-1); c.Earlier.AtMs != 0 {
+		t.Errorf("after a reset: %+v", c)
+	}
+	for repeats := 1; repeats < 2*minRepeats; repeats++ {
+		if c := commit(-1); c.MayBeReset != (repeats < minRepeats) {
+			t.Errorf("after %d more commits without an epoch: %+v", repeats, c)
+		}
+	}
+}
+
 func TestHistoryKnowsTheLastPause(t *testing.T) {
 	var m StateMachine
 	for i, members := range []int{1, 0, 0, 2, 3} {

@@ -11,6 +11,7 @@ type Offset struct {
 	record  int64           // offset of the record in __consumer_offsets
 	movedMs int64           // when this offset was first committed
 	marks   [2]OffsetSample // two earlier commits, the older one first
+	repeats uint8           // number of commits since the marks started over, up to minRepeats
 }
 
 // OffsetSample is a sample of a group's committed offset, used to estimate its consumption rate.
@@ -26,20 +27,31 @@ const (
 )
 
 // inherit carries over the history of the previous commit. On entry, both marks hold the new commit. A commit becomes
-// the newer mark once that is markEveryMs old, and the previous newer mark becomes the older one. If the offset has
-// moved backward, or after a long gap, the marks start over.
+// the newer mark once that is markEveryMs old, and the previous newer mark becomes the older one. The marks start over
+// if the offset has moved backward, after a long gap, and if a consumer's offset is reset.
 func (o *Offset) inherit(old Offset) {
 	if old.Offset == o.Offset {
 		o.movedMs = old.movedMs
 	}
 	switch {
 	case o.Offset < old.Offset || o.CommitMs-old.CommitMs > longestRunGapMs:
+		return
+	case o.LeaderEpoch < 0 && old.LeaderEpoch >= 0 && o.Offset != old.Offset:
+		return
 	case o.CommitMs-old.marks[1].AtMs >= markEveryMs:
 		o.marks[0] = old.marks[1]
 	default:
 		o.marks = old.marks
 	}
+	o.repeats = min(old.repeats+1, minRepeats)
 }
+
+// minRepeats is the number of further commits after which those without a leader epoch count as a consumer's.
+const minRepeats = 5
+
+// mayBeReset reports whether a tool may have set the offset. A tool has read no record, so it sends no leader epoch.
+// Some consumers send none either, but they commit again and again.
+func (o Offset) mayBeReset() bool { return o.LeaderEpoch < 0 && o.repeats < minRepeats }
 
 // offsetRecord returns the record of an offset. Key and value share an array.
 func offsetRecord(group, topic string, partition int32, o stored.Commit) Record {

@@ -57,6 +57,8 @@ type Committed struct {
 	// Earlier is a commit from a few minutes before, or else the first one since the last long pause. It gives the group's
 	// consumption rate, and is zero if there is none.
 	Earlier OffsetSample `json:"Earlier,omitzero"`
+	// MayBeReset means that the change since Earlier may come from resets, and not from reading.
+	MayBeReset bool `json:"MayBeReset,omitempty"`
 	// Done counts the offsets above Offset that a share group has completed out of order.
 	Done int32 `json:"Done,omitempty"`
 }
@@ -66,6 +68,7 @@ func (o Offset) committed(topic string, partition int32) Committed {
 		MovedMs: o.movedMs}
 	if o.marks[0].AtMs < o.CommitMs {
 		c.Earlier = o.marks[0]
+		c.MayBeReset = o.mayBeReset()
 	}
 	return c
 }

@@ -42,7 +42,7 @@ func (cs *clusterState) progressOf(g *group.Status) groupProgress {
 		}
 		readRate, writeRate := 0.0, cs.arrivals(p, l)
 		spanMs := c.CommitMs - c.Earlier.AtMs
-		if c.Earlier.AtMs > 0 && cs.runningMs-c.CommitMs < 10*minuteMs {
+		if c.Earlier.AtMs > 0 && cs.runningMs-c.CommitMs < 10*minuteMs && (len(g.Members) > 0 || !c.MayBeReset) {
 			readRate = 1000 * float64(c.Offset-c.Earlier.Offset) / float64(spanMs)
 			progress.readRate += readRate
 			progress.writeRate += writeRate

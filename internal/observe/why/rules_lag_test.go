@@ -25,6 +25,12 @@ func TestGroupsThatLagByTwoHours(t *testing.T) {
 			g.Offsets[0].Earlier = group.OffsetSample{Offset: 1e6 - 300*perSecond, AtMs: now - 3e5}
 		}
 	}
+	withoutMembers := func(mayBeReset bool) func(*group.Status) {
+		return func(g *group.Status) {
+			reading(80)(g)
+			g.State, g.Members, g.SinceMs, g.Offsets[0].MayBeReset = "Empty", nil, 0, mayBeReset
+		}
+	}
 	assigning := func(forMs, delayMs int64) func(*group.Status) {
 		return func(g *group.Status) {
 			g.State = group.Assigning
@@ -44,6 +50,8 @@ func TestGroupsThatLagByTwoHours(t *testing.T) {
 		"killed every night":   {gone(group.Silent, 2*hourMs, 23*hourMs), "note no-members"},
 		"crashed two days ago": {gone(group.Silent, 2*dayMs, 0), "note no-members"},
 		"abandoned":            {gone(group.Silent, 5*dayMs, 0), ""},
+		"assigns itself":       {withoutMembers(false), ""},
+		"reset twice":          {withoutMembers(true), "note no-members"},
 		"too slow":             {reading(20), "warning slow-consumer"},
 		"catching up":          {reading(80), ""},
 		"waiting for a member": {func(g *group.Status) { g.Members[0].Awaited = true }, "error stuck-rebalance"},
