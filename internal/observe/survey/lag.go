@@ -22,6 +22,8 @@ type Lag struct {
 	OldestMs int64 `json:"OldestMs,omitempty"`
 	// MayBeMarkers means that Deleted may count only transaction markers; see [Lag.WithTransactions].
 	MayBeMarkers bool `json:"-"`
+	// NoTransactions means that the partition is written without transactions. It is examined only if Deleted is 1.
+	NoTransactions bool `json:"NoTransactions,omitempty"`
 	// Waiting means that an unread record was found. Otherwise, the lag may consist only of markers and aborted records.
 	Waiting bool `json:"Waiting,omitempty"`
 	// Undated is set if the first unread record could not be read in time, so OldestMs and Waiting may understate the lag.
@@ -47,7 +49,7 @@ func (l Lag) WithOldest(timestampMs int64) Lag {
 // WithTransactions adjusts the lag in one partition that may have had transactions. A group that has read a whole
 // transaction commits the offset of its marker, so a single deleted offset does not prove that it has missed a record.
 func (l Lag) WithTransactions() Lag {
-	l.MayBeMarkers = l.Deleted == 1
+	l.MayBeMarkers = l.Deleted == 1 && !l.NoTransactions
 	return l
 }
 

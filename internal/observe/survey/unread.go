@@ -62,6 +62,9 @@ func (s *Surveyor) measureLocalLags(ctx context.Context, b *Broker, q lagRequest
 	defer cancel()
 	for _, l := range backlogs {
 		s.readBacklogAge(ctx, l, budget)
+		if l.lag.Deleted == 1 && budget.take() {
+			l.lag.NoTransactions = logsearch.LacksTransactions(ctx, &l.log.Reader, l.log.ActiveProducers())
+		}
 	}
 	return lags, nil
 }

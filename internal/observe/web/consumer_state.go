@@ -44,7 +44,9 @@ func (s *Site) surveyPositions(ctx context.Context, v *view) groupPositions {
 
 // measureLag measures a lag in a log that no broker serves.
 func measureLag(ctx context.Context, log *commitlog.Reader, offset, highWatermark int64) survey.Lag {
-	lag := survey.NewLag(offset, log.StartOffset(), highWatermark).WithTransactions()
+	lag := survey.NewLag(offset, log.StartOffset(), highWatermark)
+	lag.NoTransactions = lag.Deleted == 1 && logsearch.LacksTransactions(ctx, log, nil)
+	lag = lag.WithTransactions()
 	r, err := logsearch.NextUnread(ctx, log, offset+lag.Deleted, highWatermark, nil)
 	lag.Undated = err != nil
 	if r.Found {

@@ -63,6 +63,7 @@ func (cs *clusterState) measuredLag(g *group.Status, i int) survey.Lag {
 		return survey.Lag{Partial: true}
 	}
 	l := survey.NewLag(c.Offset, p.Start, p.End)
+	l.NoTransactions = p.NoTransactions
 	if next, waiting := p.Next[c.Offset]; waiting {
 		return l.WithOldest(next.Timestamp)
 	}

@@ -41,6 +41,8 @@ type Profile struct {
 	FutureProducer string                     `json:",omitempty"` // see indexstats.ProducerOf
 	OpenTxn        *OldestTxn
 	CorruptAt      int64 `json:"DamagedAt"` // the lowest corrupt offset that was found, or -1
+	// NoTransactions is set only if a group may have missed a single offset; see [logsearch.LacksTransactions].
+	NoTransactions bool `json:",omitempty"`
 	// Missing lists the offsets whose segment files were removed or shortened.
 	Missing []selfheal.OffsetSpan `json:",omitempty"`
 
@@ -265,6 +267,9 @@ func (p *profiler) findOpenTxn() error {
 		if e.CurrentTxnFirstOffset >= 0 && (p.OpenTxn == nil || e.CurrentTxnFirstOffset < p.OpenTxn.FirstOffset) {
 			p.OpenTxn = &OldestTxn{e.ProducerID, e.CurrentTxnFirstOffset, e.LastTimestamp}
 		}
+	}
+	if err == nil && slices.Contains(p.o.Offsets, p.Start-1) {
+		p.NoTransactions = logsearch.LacksTransactions(context.Background(), p.log, producers)
 	}
 	if p.OpenTxn == nil {
 		return err

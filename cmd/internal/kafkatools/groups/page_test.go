@@ -9,13 +9,16 @@ import (
 	"log/slog"
 	"net/http"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tidemark/cmd/internal/cli/clitest"
 	"tidemark/internal/broker"
+	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/proc"
 	"tidemark/vfs"
@@ -64,4 +67,43 @@ func TestCommandSuggestedByWebUI(t *testing.T) {
 	clitest.Expect(t, Tool, group+" --describe", 0, "g orders 0 1 5 4")
 	clitest.Expect(t, Tool, line+" --execute", 0, "g orders 0 3")
 	clitest.Expect(t, Tool, group+" --describe", 0, "g orders 0 3 5 2")
+}
+
+func TestWebUIAfterResetsAndAnUnrelatedTransaction(t *testing.T) {
+	b := brokertest.Start(t, t.TempDir(), map[string]string{"offsets.topic.num.partitions": "1",
+		"transaction.state.log.num.partitions": "1"})
+	check := func(errs ...error) {
+		t.Helper()
+		if err := errors.Join(errs...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	client, transactional := brokertest.Client(t, b), brokertest.Client(t, b, kgo.TransactionalID("x"))
+	brokertest.CreateTopic(t, b, "orders")
+	brokertest.CreateTopic(t, b, "other")
+	for range 5 {
+		check(client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Timestamp: time.Now().Add(-time.Hour)}).FirstErr())
+	}
+	check(transactional.BeginTransaction(), transactional.ProduceSync(t.Context(), &kgo.Record{Topic: "other"}).FirstErr(),
+		transactional.EndTransaction(t.Context(), kgo.TryCommit))
+	reset := "--bootstrap-server " + b.Addresses()[0] + " --reset-offsets --execute --group "
+	clitest.Expect(t, Tool, reset+"billing --topic orders --to-offset 1", 0, "billing orders 0 1")
+	clitest.Expect(t, Tool, reset+"billing --topic orders --to-offset 2", 0, "billing orders 0 2")
+	admin := kadm.NewClient(client)
+	committed, err := admin.FetchOffsets(t.Context(), "billing")
+	check(err)
+	if at, _ := committed.Lookup("orders", 0); at.LeaderEpoch != -1 {
+		t.Errorf("the reset has the leader epoch %d, so it looks like the commit of a consumer", at.LeaderEpoch)
+	}
+	var start kadm.Offsets
+	start.AddOffset("orders", 0, 3, -1)
+	_, err = admin.DeleteRecords(t.Context(), start)
+	check(err)
+	eventually.NoError(t, func() error {
+		_, page := brokertest.Get(t, b, "/?group=billing")
+		if !strings.Contains(page, "1 deleted unread") || strings.Contains(page, "records per second") {
+			return fmt.Errorf("want a lost record and no rate:\n%s", page)
+		}
+		return nil
+	})
 }
