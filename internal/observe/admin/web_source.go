@@ -35,6 +35,8 @@ func (s *webSource) Partitions(topic string) (out []web.Partition) {
 		default:
 			partition.Log = &log.Reader
 			partition.OpenTransactions = func() map[int64]int64 { return openTransactions(log, partition.HighWatermark) }
+			partition.StableOffset = func() int64 { return log.LastStableOffset(p.HighWatermark()) }
+			partition.CleanedTo = func() (int64, error) { return s.node().Dirs.CleanedTo(p.Name()) }
 			if tasks != nil && log.Tiered() {
 				partition.Task = func() survey.TieringTask { return tasks()[p.ID] }
 			}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -50,4 +51,42 @@ func parseBookmark(text string) (bookmark, error) {
 		b.offsets[int32(id)] = offset
 	}
 	return b, nil
+}
+
+// topicBookmarks holds the positions in some partitions of several topics.
+type topicBookmarks map[string]bookmark
+
+// String returns the value of a parameter, such as "orders:3_0.120,payments:1_0.7".
+func (all topicBookmarks) String() string {
+	var parts []string
+	for _, topic := range slices.Sorted(maps.Keys(all)) {
+		parts = append(parts, topic+":"+all[topic].String())
+	}
+	return strings.Join(parts, ",")
+}
+
+func (all *topicBookmarks) parse(text string) error {
+	*all = topicBookmarks{}
+	for part := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' }) {
+		topic, positions, _ := strings.Cut(part, ":")
+		b, err := parseBookmark(positions)
+		if err != nil || len(b.offsets) == 0 {
+			return errors.New(`the parameter "skipped" or "retry" is invalid: remove it from the URL`)
+		}
+		(*all)[topic] = b
+	}
+	return nil
+}
+
+// add stores positions in a topic, unless a URL has no room for them.
+func (all topicBookmarks) add(topic string, offsets map[int32]int64) (added bool) {
+	b := bookmark{begun: math.MaxInt32, offsets: maps.Clone(offsets)} // no other partition is to be started
+	maps.Copy(b.offsets, all[topic].offsets)
+	extended := maps.Clone(all)
+	extended[topic] = b
+	if len(b.offsets) > maxOpenPartitions || len(extended.String()) > maxLongParameter {
+		return false
+	}
+	all[topic] = b
+	return true
 }

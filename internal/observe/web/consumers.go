@@ -36,7 +36,7 @@ type groupRow struct {
 	Name            clientName
 	ID              string // the full group id; empty if too long for a URL
 	Lag             string
-	ReadUpTo        link
+	OldestUnread    link  `json:"ReadUpTo"`
 	Unread, Deleted int64 // see survey.Lag
 	Partial         bool  // Unread is a lower bound
 	MayBeMarkers    bool
@@ -62,10 +62,10 @@ func (v *view) consumersPanel(r consumerState) *consumersPanel {
 			row.ID = g.group
 		}
 		if g.OldestMs > 0 {
-			row.ReadUpTo = link{Text: v.format(g.OldestMs, time.DateTime),
+			row.OldestUnread = link{Text: v.format(g.OldestMs, time.DateTime),
 				Address: v.recordsURL(g.oldest.Partition, g.oldest.Offset, showRecords)}
 		} else if g.CaughtUp() && !g.beyondEnd {
-			row.ReadUpTo.Text = "the end"
+			row.OldestUnread.Text = "none"
 		}
 		c.Groups = append(c.Groups, row)
 	}

@@ -3,8 +3,6 @@ package web
 import (
 	"strconv"
 	"strings"
-
-	"tidemark/internal/human"
 )
 
 // controls holds the selectors for the unit and the time range.
@@ -35,15 +33,17 @@ func (v *view) controls() controls {
 type timeForm struct {
 	Topic, From, To, At, Partition, Zone, Node string
 	CurrentZone                                string
+	Kept                                       []parameter // the other hidden fields
 }
 
-// timeForm returns nil in a static report.
+// timeForm returns nil in a static report. It leaves the lookup empty, because that would override a range that the
+// user types next.
 func (v *view) timeForm() *timeForm {
 	if v.inReport() {
 		return nil
 	}
-	return &timeForm{Topic: v.topic, From: v.timeFieldValue("from", v.from), To: v.timeFieldValue("to", v.to),
-		At: v.timeFieldValue("at", v.at), Partition: v.values.Get("partition"), Zone: v.values.Get("zone"),
+	return &timeForm{Kept: v.parameters("exact", "reset"), Topic: v.topic, From: v.timeFieldValue("from", v.from),
+		To: v.timeFieldValue("to", v.to), Partition: v.values.Get("partition"), Zone: v.values.Get("zone"),
 		Node: v.values.Get("node"), CurrentZone: v.now.Format("MST")}
 }
 
@@ -65,6 +65,6 @@ func (v *view) timeFieldValue(key string, ms int64) string {
 // meansExactly reports whether a text is read as the given time, without a warning.
 func (v *view) meansExactly(text string, ms int64) bool {
 	warned := false
-	parsed, err := human.ParseTime(text, v.now.Location(), v.now, func(string) { warned = true })
+	parsed, err := parseTime(text, v.now, func(string) { warned = true })
 	return err == nil && !warned && parsed == ms
 }

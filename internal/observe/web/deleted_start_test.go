@@ -21,7 +21,8 @@ func TestSearchSaysThatItsStartIsDeleted(t *testing.T) {
 	visit(t, s, early+"&show=records", 200, note)
 	visit(t, s, fmt.Sprint("topic=t&show=records&at=", began), 200, note)
 	visit(t, s, late+"&text=value+21.", 200, "-may have removed", complete)
-	visit(t, s, "topic=t&text=value+21.", 200, "-may have removed", complete)
+	visit(t, s, "topic=t&text=value+21.", 200, note, "-"+complete)
+	visit(t, s, "topic=t&partition=0&text=value+1.", 200, "-may have removed", complete)
 
 	firstPage := visit(t, s, early+"&text=value", 200, note, "Continue")
 	next := regexp.MustCompile(`href="\?([^"#]*)#records">Continue`).FindStringSubmatch(firstPage)[1]

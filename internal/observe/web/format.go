@@ -2,6 +2,7 @@ package web
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -55,6 +56,9 @@ func layoutOf(step int64) string {
 func (v *view) format(ms int64, layout string) string {
 	if ms < 0 {
 		return "none"
+	}
+	if ms == math.MaxInt64 {
+		return "the end of the log"
 	}
 	return time.UnixMilli(ms).In(v.now.Location()).Format(layout)
 }

@@ -39,7 +39,7 @@ type assignment struct {
 
 type offsetRow struct {
 	Topic, Offset link
-	Partition     int32
+	Partition     link
 	Remark        *tag
 	End           string
 	Lag, Oldest   string
@@ -187,14 +187,19 @@ func (c *console) offsetTable(g groupSummary) *table[offsetRow] {
 			{"Oldest unread", "age", numberColumn, func(a, b groupPartition) int { return compareLags(a.lag, b.lag, c.AtMs) }},
 			{title: "Committed", kind: numberColumn}, {title: "Member"},
 		}}
-	return newTable(c.view, spec, c.partitionsOf(g), c.offsetRow)
+	return newTable(c.view, spec, c.partitionsOf(g), func(r groupPartition) offsetRow { return c.offsetRow(g.ID, r) })
 }
 
-func (c *console) offsetRow(r groupPartition) offsetRow {
-	row := offsetRow{Topic: link{Text: clip(r.Topic, maxParameter)}, Partition: r.Partition, Offset: link{Text: "none"}}
+func (c *console) offsetRow(id string, r groupPartition) offsetRow {
+	row := offsetRow{Topic: link{Text: clip(r.Topic, maxParameter)}, Partition: link{Text: itoa(int64(r.Partition))},
+		Offset: link{Text: "none"}}
 	exists := c.Image.Topic(r.Topic) != nil
 	if exists {
-		row.Topic.Address = c.pageURL("topic", r.Topic, "partition", itoa(int64(r.Partition)))
+		if groupParameter(id)[0] == digestKey {
+			id = ""
+		}
+		row.Topic.Address = c.pageURL("topic", r.Topic, "reset", id)
+		row.Partition.Address = c.pageURL("topic", r.Topic, "partition", row.Partition.Text, "reset", id)
 	}
 	if r.member != nil {
 		row.Member = newClientName(r.member.ClientID)

@@ -31,6 +31,8 @@ type listing struct {
 	clusterRead          // combined result of the steps so far
 	after       bookmark // where the next page starts
 	lost        int64    // number of unreadable parts that the bookmark has skipped
+	// held has the offsets at which open transactions have stopped a search. The bookmark omits those partitions.
+	held map[int32]int64
 }
 
 // span returns the time filter of the list, or nil if there is none or the list starts at an offset or a timestamp.
@@ -49,7 +51,7 @@ func (v *view) span() *timeline.TimeRange {
 // or no readable partition is left. It runs the first step even if the time is already up.
 func (v *view) listRecords(ctx context.Context, locator *replicaLocator, span *timeline.TimeRange,
 	limits listLimits) *listing {
-	l := &listing{view: v, locator: locator, span: span, clusterRead: newClusterRead(),
+	l := &listing{view: v, locator: locator, span: span, clusterRead: newClusterRead(), held: map[int32]int64{},
 		after: bookmark{begun: v.next.begun, offsets: map[int32]int64{}}}
 	for id, offset := range v.next.offsets {
 		if _, selected := slices.BinarySearch(locator.ids, id); selected {
@@ -107,7 +109,10 @@ func (l *listing) step(ctx context.Context, starts map[int32]int64, rows int) {
 	maps.Copy(l.outOfSync, result.outOfSync)
 	for id, cursor := range result.Cursors {
 		l.after.offsets[id] = cursor.Next
-		if cursor.finished() {
+		if cursor.Held {
+			l.held[id] = cursor.Next
+		}
+		if cursor.finished() || cursor.Held {
 			delete(l.after.offsets, id)
 		}
 		if cursor.Problem != "" {

@@ -173,7 +173,7 @@ func findAborted(p *loadedPartition, offset int64) (*transactionStep, error) {
 // nearTime formats a timestamp, omitting the date if it is on the same day as the selected time.
 func (v *view) nearTime(ms int64) string {
 	if day := layoutOf(timeline.Day); v.format(ms, day) != v.format(v.at, day) {
-		return v.format(ms, toMinute)
+		return v.format(ms, toMilli)
 	}
 	return v.format(ms, "15:04:05.000")
 }

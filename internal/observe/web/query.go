@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"net/url"
 	"regexp"
 	"slices"
@@ -39,7 +40,8 @@ type query struct {
 	topics            []string // names and patterns, in a search across topics
 	totals            searchTotals
 	next              bookmark
-	gaps              int64 // number of unreadable parts that earlier pages skipped
+	skipped, retry    topicBookmarks // see [search]
+	gaps              int64          // number of unreadable parts that earlier pages skipped
 	exact             bool
 	now               time.Time // in the selected time zone
 	rejectedZone      string
@@ -59,10 +61,11 @@ var errEmptySpan = errors.New("the time range is empty: From must be earlier tha
 // without "show", a selected time, offset or end time selects a list of records. The result is also usable after an
 // error, so that the error page can be rendered.
 func parseQuery(values url.Values, now time.Time) (q query, err error) {
-	q = query{values: values, topic: values.Get("topic"), show: values.Get("show"), exact: values.Has("exact"), now: now}
+	q = query{values: values, topic: values.Get("topic"), show: values.Get("show"), exact: values.Has("exact"), now: now,
+		partition: unset, from: unset, to: unset, at: unset}
 	for key := range values {
 		limit := maxParameter
-		if key == "key-equals" || key == "topics" {
+		if slices.Contains([]string{"key-equals", "topics", "skipped", "retry"}, key) {
 			limit = maxLongParameter
 		}
 		if key != "next" && len(values.Get(key)) > limit {
@@ -73,21 +76,22 @@ func parseQuery(values url.Values, now time.Time) (q query, err error) {
 	if err := q.parseZone(); err != nil {
 		return q, err
 	}
-	q.terms = terms{Key: values.Get("key"), Text: values.Get("text"), Regexp: values.Has("regexp"),
-		KeyEquals: values.Get("key-equals"), KeyFormat: values.Get("key-format")}
+	var termsErr error
+	q.terms, termsErr = parseTerms(values)
 	q.parseTopics()
 	q.next, err = parseBookmark(values.Get("next"))
-	err = cmp.Or(err, q.number("partition", &q.partition), q.number("offset", &q.offset),
+	err = cmp.Or(err, termsErr, q.skipped.parse(values.Get("skipped")), q.retry.parse(values.Get("retry")),
+		q.number("partition", &q.partition), q.number("offset", &q.offset),
 		q.number("node", &q.node), q.number("gaps", &q.gaps), q.totals.parse(values.Get("totals")),
 		q.time("from", &q.from), q.time("to", &q.to), q.time("at", &q.at))
 	if err == nil && q.to != unset && q.from >= q.to {
 		err = errEmptySpan
 	}
-	if q.show == showSearch || q.terms.Key+q.terms.KeyEquals+q.terms.Text != "" {
+	if q.show == showSearch || q.terms.filterContent() || q.terms.Invert {
 		q.warnOfIgnored("a search", "at", "offset")
 		q.show, q.at, q.offset = showSearch, unset, unset
 	}
-	if q.show == "" && (q.at != unset || q.offset != unset || q.to != unset) {
+	if q.show == "" && (q.at != unset || q.offset != unset || strings.TrimSpace(values.Get("to")) != "") {
 		q.show = showRecords
 	}
 	return q, err
@@ -108,6 +112,17 @@ func (q *query) parseTopics() {
 	q.values.Del("partition")
 }
 
+// topicPatterns returns the names and patterns of the topics to search.
+func (q *query) topicPatterns() []string {
+	switch {
+	case !q.acrossTopics():
+		return []string{q.topic}
+	case len(q.topics) == 0:
+		return []string{"*"}
+	}
+	return q.topics
+}
+
 func (q *query) number(key string, into *int64) (err error) {
 	text := strings.TrimSpace(q.values.Get(key))
 	*into = unset
@@ -126,7 +141,13 @@ func (q *query) time(key string, into *int64) error {
 	if text == "" {
 		return nil
 	}
-	ms, err := human.ParseTime(timeWithoutPlus.ReplaceAllString(text, "$1+$2"), q.now.Location(), q.now, q.warnOf(key))
+	if ms, isEnd := endsOfLog[strings.ToLower(text)]; isEnd {
+		if isOpen := key == "from" && ms == 0 || key == "to" && ms > 0; !isOpen {
+			*into = ms
+		}
+		return nil
+	}
+	ms, err := parseTime(text, q.now, q.warnOf(key))
 	if errors.Is(err, human.ErrTimeSyntax) {
 		err = fmt.Errorf(`%w: write it like "2026-11-30 14:03", "yesterday 14:00" or "2h ago"`, err)
 	}
@@ -134,6 +155,15 @@ func (q *query) time(key string, into *int64) error {
 		*into = max(ms, 0)
 	}
 	return err
+}
+
+// The names for the ends of a log, and the timestamps whose lookups return them.
+const earliest, latest = "earliest", "latest"
+
+var endsOfLog = map[string]int64{earliest: 0, latest: math.MaxInt64}
+
+func parseTime(text string, now time.Time, warn func(string)) (int64, error) {
+	return human.ParseTime(timeWithoutPlus.ReplaceAllString(text, "$1+$2"), now.Location(), now, warn)
 }
 
 // A plus sign that is typed into a URL arrives as a space.
@@ -159,23 +189,23 @@ func (q *query) warnOfIgnored(by string, keys ...string) {
 // checkParameters warns of values that have no effect.
 func (q *query) checkParameters() {
 	for _, key := range []string{"topic", "partition", "offset", "from", "to", "at", "zone", "key", "text", "group",
-		"topics", "key-equals", "key-format"} {
+		"topics", "key-equals", "key-format", "producer", "isolation"} {
 		if slices.ContainsFunc(q.values[key], func(value string) bool { return value != q.values.Get(key) }) {
 			q.warnOf(key)("it takes one value, so only the first one is used")
 		}
 	}
-	for _, key := range []string{"exact", "regexp"} {
+	for _, key := range []string{"exact", "regexp", "invert"} {
 		if slices.Contains([]string{"false", "0", "no", "off"}, strings.ToLower(q.values.Get(key))) {
 			q.warnOf(key)("any value turns it on; to turn it off, remove it from the URL")
 		}
 	}
 }
 
-// keptKeys are the parameters that define the chart. Links within a topic's page preserve them.
-var keptKeys = []string{"topic", "partition", "from", "to", "zone", "exact", "node"}
+// keptKeys are the parameters that define the chart, and the group to reset. Links within a topic's page preserve them.
+var keptKeys = []string{"topic", "partition", "from", "to", "zone", "exact", "node", "reset"}
 
 // chartURL returns the URL of the same chart without a selection of records, after applying changes, which are
-// key-value pairs. An empty value removes its key. It returns "" in a static report.
+// key-value pairs. An empty value removes its key, and only "header" can be repeated. It returns "" in a static report.
 func (v *view) chartURL(changes ...string) string {
 	if v.inReport() {
 		return ""
@@ -185,7 +215,10 @@ func (v *view) chartURL(changes ...string) string {
 		values.Set(key, v.values.Get(key))
 	}
 	for i := 0; i < len(changes); i += 2 {
-		values.Set(changes[i], changes[i+1])
+		if changes[i] != "header" {
+			values.Del(changes[i])
+		}
+		values.Add(changes[i], changes[i+1])
 	}
 	for key := range values {
 		if values.Get(key) == "" {

@@ -87,8 +87,12 @@ func TestSearchFindsWhatOtherToolsPrint(t *testing.T) {
 	add(t, log, "\x00\xc8", "#a")
 	add(t, log, "a+b@example.org", "#b")
 	s := nodeOf(&log.Reader).site()
-	for _, field := range []string{"key", "text"} {
+	visit(t, s, "topic=t&text="+url.QueryEscape(`"\x00\xc8"`), 200, "Search for those")
+	for _, field := range []string{"key", "text", "regexp=1&text"} {
 		for _, text := range []string{"0x00c8", "hex 00 c8", "AMg=", `{"base64":"AMg="}`, `"\x00\xc8"`} {
+			if field == "text" && strings.Contains(text, `\`) {
+				continue
+			}
 			if got, _ := follow(t, s, "topic=t&"+field+"="+url.QueryEscape(text)); strings.Join(got, " ") != "#a" {
 				t.Errorf("%s=%s: %v", field, text, got)
 			}

@@ -20,6 +20,8 @@ const earlierGaps = "Earlier pages skipped parts that could not be read."
 type recordList struct {
 	Tail     string // URL of the live tail; if set, Rows holds the latest records, newest first
 	From, To string // the time range that the rows are limited to; either may be empty
+	Seek     string // the time that was looked up, if the rows begin where a consumer would
+	Older    *link  // lists the records from that time on, if the lookup also leads to older ones
 	Newest   bool   // Rows comes from newestList
 	Zone     string
 	Search   *searchState
@@ -45,23 +47,16 @@ func (v *view) recordList(ctx context.Context, locator *replicaLocator, bar *tim
 	list := &recordList{Rows: v.present(l.Rows), Problems: l.clusterRead.problems(), Later: l.nextPageLink(),
 		Remark: cmp.Or(l.offsetRemark(), v.deletedStartRemark(l.Usage)), Zone: v.zoneName()}
 	list.From, list.To = v.formatSpan(l.span)
+	if v.at != unset && v.offset == unset && l.span == nil {
+		list.Seek = v.formatUnambiguous(v.at, toFraction)
+	}
+	if text := v.compactedRemark(l.Usage); text != "" {
+		list.Problems = append(list.Problems, text)
+	}
 	if v.gaps > 0 {
 		list.Problems = append(list.Problems, earlierGaps)
 	}
 	return list
-}
-
-// deletedStartRemark explains that a time range begins before the oldest remaining record, or returns "".
-func (v *view) deletedStartRemark(u *usage) string {
-	const text = "Retention or DeleteRecords may have removed the start of the time range: "
-	switch {
-	case u == nil || u.Flags&deletedStart == 0:
-		return ""
-	case u.OldestMs == 0:
-		return text + "at least one partition has no records left."
-	}
-	return text + "in at least one partition, the oldest remaining record is from " +
-		v.formatUnambiguous(u.OldestMs, toFraction) + "."
 }
 
 // present fills in the fields of rows that depend on the URL.

@@ -78,7 +78,7 @@ func (r *recordReader) newRow(partition int32, rec timeline.Record) row {
 	out.Aborted = rec.Aborted
 	out.Uncommitted = open && rec.Offset >= first && !rec.Aborted
 	out.Key, out.Value = r.decode(rec, schemas.Keys(r.Topic)), r.decode(rec, schemas.Values(r.Topic))
-	out.Headers = firstHeaders(rec.Headers, r.fieldBytes())
+	out.Headers = r.listHeaders(rec.Headers)
 	out.MoreHeaders = int64(len(rec.Headers) - len(out.Headers))
 	return out
 }
@@ -124,29 +124,43 @@ func (r *recordReader) present(data []byte) field {
 	return f
 }
 
-// firstHeaders returns the headers up to and including the first that exceeds the limit.
-func firstHeaders(all []record.RecordHeader, limit int) (shown []header) {
-	used := 0
+// listHeaders returns the headers up to and including the first that exceeds the limit. A search gets more room
+// for later ones that match.
+func (r *recordReader) listHeaders(all []record.RecordHeader) (shown []header) {
+	used, limit := 0, r.fieldBytes()
 	for _, h := range all {
-		next := header{newClientName(string(atMost(h.Key, maxName+1))), newField(h.Value, limit)}
-		shown = append(shown, next)
-		if used += headerBytes + len(next.Key.Text) + len(next.Value.Text); used > limit {
+		if used > limit && (r.matcher == nil || used > 3*limit) {
 			break
 		}
+		if used > limit && !r.matcher.MatchesHeader(h) {
+			continue
+		}
+		next := header{newClientName(string(atMost(h.Key, maxName+1))), newField(h.Value, limit)}
+		if r.matcher != nil && !next.Value.Hex {
+			next.Value.Found = r.matcher.excerpt(h.Value)
+		}
+		shown = append(shown, next)
+		used += headerBytes + min(len(next.Key.Text)+len(next.Value.Text), limit)
 	}
 	return shown
 }
 
+// newField shows up to limit bytes of data. In a list, binary data gets a third of that, because hex is wider.
 func newField(data []byte, limit int) field {
-	head := atMost(data, limit+1)
 	f := field{Null: data == nil, Hex: isBinary(data, limit)}
+	if f.Hex && limit == listedBytes {
+		limit /= 3
+	}
 	if f.Hex {
-		f.Text = clip(fmt.Sprintf("% x", head), limit)
+		f.Text = fmt.Sprintf("% x", atMost(data, limit))
 	} else {
-		f.Text = clip(string(head), limit)
+		f.Text = clip(string(atMost(data, limit+1)), limit)
 	}
 	if len(data) > limit {
 		f.Size = int64(len(data))
+		if f.Hex {
+			f.Text += "…"
+		}
 	}
 	return f
 }

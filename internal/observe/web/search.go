@@ -28,10 +28,14 @@ const (
 
 // search is one request's part of a search. It takes the topics in name order, and all partitions of a topic together.
 // No node keeps state between requests: the URL of the next one holds the position and the totals.
+//
+// The partitions that cannot be searched now are collected in query.skipped. A retry moves them to query.retry, and
+// searches only those.
 type search struct {
 	*view
 	site       *Site
 	names      []string // the topics, sorted
+	selected   int      // number of topics, including those that a retry leaves out
 	done       int      // number of topics that are finished
 	after      bookmark // position in names[done]
 	latest     *listing // the latest read of names[done], or nil
@@ -39,16 +43,23 @@ type search struct {
 
 	result  recordsResponse
 	notes   []string // problems that a later request cannot fix
-	skipped int64    // number of such problems, including those of earlier requests
+	lost    int64    // number of such problems, including those of earlier requests
+	reasons []string // why this request has added to query.skipped
 	stop    string   // "" if the search has reached the end of everything that can be read
 }
 
 // search continues the search that the URL describes, until it has the given number of matches or reaches a limit.
 func (s *Site) search(ctx context.Context, v *view, topics []string, rows int) (*search, error) {
-	current := &search{view: v, site: s, names: topics, after: v.next, skipped: max(v.gaps, 0)}
+	current := &search{view: v, site: s, names: topics, selected: len(topics), after: v.next, lost: max(v.gaps, 0)}
+	if len(v.retry) > 0 && v.acrossTopics() {
+		current.names = slices.Sorted(maps.Keys(v.retry))
+	}
+	if len(v.retry) > 0 && !v.values.Has("next") {
+		current.after = v.retry[current.names[0]]
+	}
 	if name := v.values.Get("next-topic"); name != "" && v.acrossTopics() {
 		var exists bool
-		if current.done, exists = slices.BinarySearch(topics, name); !exists {
+		if current.done, exists = slices.BinarySearch(current.names, name); !exists {
 			current.after = bookmark{}
 			current.skip(fmt.Sprintf("The topic %s was deleted during the search.", name))
 		}
@@ -65,8 +76,8 @@ func (s *search) run(ctx context.Context, rows int) error {
 	defer cancel()
 	for s.done < len(s.names) && s.stop == "" {
 		limits := listLimits{rows - len(s.result.Rows), searchBytes - s.result.Bytes, allowed}
-		switch blocked, err := s.readTopic(ctx, limits); {
-		case err != nil || blocked || s.done == len(s.names):
+		switch err := s.readTopic(ctx, limits); {
+		case err != nil || s.done == len(s.names):
 			return err
 		case len(s.result.Rows) >= rows:
 			s.stop = stopMatches
@@ -79,17 +90,17 @@ func (s *search) run(ctx context.Context, rows int) error {
 	return nil
 }
 
-// readTopic continues in the current topic. It reports whether only unreadable partitions of the last topic remain.
-func (s *search) readTopic(ctx context.Context, limits listLimits) (blocked bool, err error) {
+// readTopic continues in the current topic.
+func (s *search) readTopic(ctx context.Context, limits listLimits) error {
 	v := s.topicView()
 	locator, err := s.site.locate(ctx, v.topic, v.partition)
 	if errors.Is(err, errNotFound) {
 		s.skip(fmt.Sprintf("Skipped %v.", err))
 		s.nextTopic()
-		return false, nil
+		return nil
 	}
 	if err != nil {
-		return false, err
+		return err
 	}
 	l := v.listRecords(ctx, locator, v.span(), limits)
 	s.collect(l)
@@ -99,13 +110,11 @@ func (s *search) readTopic(ctx context.Context, limits listLimits) (blocked bool
 		s.nextTopic()
 	case v.next.begun == 0 || len(l.Cursors) > 0:
 		// The next call locates the unreadable partitions again, because another broker may have taken over.
-	case s.done == len(s.names)-1: // the user can retry the unreadable partitions of the last topic
-		return true, nil
 	default:
-		s.skip(s.pendingProblems()...)
+		s.postpone(l.after.offsets, s.pendingProblems())
 		s.nextTopic()
 	}
-	return false, nil
+	return nil
 }
 
 // topicView returns the view of the same search in the current topic alone.
@@ -116,12 +125,26 @@ func (s *search) topicView() *view {
 	return &v
 }
 
-func (s *search) nextTopic() { s.done, s.after, s.latest = s.done+1, bookmark{}, nil }
+func (s *search) nextTopic() {
+	s.done, s.after, s.latest = s.done+1, bookmark{}, nil
+	if s.done < len(s.names) {
+		s.after = s.retry[s.names[s.done]]
+	}
+}
+
+// postpone leaves some partitions of the current topic to a retry.
+func (s *search) postpone(offsets map[int32]int64, reasons []string) {
+	if s.skipped.add(s.names[s.done], offsets) {
+		s.reasons = atMost(append(s.reasons, reasons...), maxRows)
+	} else {
+		s.skip(reasons...)
+	}
+}
 
 func (s *search) skip(problems ...string) {
 	for _, text := range problems {
 		if !slices.Contains(s.notes, text) {
-			s.notes, s.skipped = atMost(append(s.notes, text), maxRows), s.skipped+1
+			s.notes, s.lost = atMost(append(s.notes, text), maxRows), s.lost+1
 		}
 	}
 }
@@ -142,6 +165,11 @@ func (s *search) collect(l *listing) {
 	final := l.clusterRead
 	_, final.unread = l.splitUnread()
 	s.skip(s.withTopic(final.problems())...)
+	for _, id := range slices.Sorted(maps.Keys(l.held)) {
+		s.postpone(map[int32]int64{id: l.held[id]}, s.withTopic([]string{fmt.Sprintf("In partition %d, an open "+
+			"transaction holds back the matches from offset %d on. Retry when it has ended, or include uncommitted records.",
+			id, l.held[id])}))
+	}
 }
 
 // pendingProblems describes the unreadable partitions that the next request tries again.

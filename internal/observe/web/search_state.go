@@ -24,7 +24,11 @@ type searchState struct {
 	DeletedStart string           // see deletedStartRemark
 	Explanation  string           // the indexes used and the bytes read
 	Pending      []string         // problems that the next request may not have
-	Earlier      int64            // number of matches on earlier pages
+	Skipped      []string         // the partitions that a retry searches
+	Reasons      []string         // why this request has skipped some of them
+	Compacted    string           // see compactedRemark
+	Command      *searchCommand
+	Earlier      int64 // number of matches on earlier pages
 	Undecoded    bool
 	StoredKeys   bool   // an exact key was compared undecoded, although the cluster has schemas
 	Instead      string // URL of a suggested search that would match the near misses
@@ -39,10 +43,16 @@ type searchPosition struct {
 // results returns the data of the template "records.html".
 func (s *search) results() *recordList {
 	state := &searchState{searchTotals: s.totals, AcrossTopics: s.acrossTopics(), Stop: s.stop,
-		Gaps: s.gapCount() > 0 || s.stop == "" && s.done < len(s.names), Pending: s.pendingProblems(),
+		Pending: s.pendingProblems(), Reasons: s.reasons,
 		Earlier: s.totals.Matches, Undecoded: s.result.Undecoded, Instead: s.nearMissAddress()}
 	state.Matches += int64(len(s.result.Rows))
 	state.add(s.result.Usage)
+	for _, topic := range atMost(slices.Sorted(maps.Keys(s.skipped)), maxRows) {
+		state.Skipped = append(state.Skipped,
+			namePartitions(slices.Collect(maps.Keys(s.skipped[topic].offsets)))+" of "+topic)
+	}
+	state.Compacted = s.compactedRemark(&state.usage)
+	state.Gaps = s.gapCount() > 0 || len(s.skipped) > 0 || state.Compacted != ""
 	state.Complete, state.Explanation = state.Stop == "" && !state.Gaps, state.explain()
 	state.DeletedStart = s.deletedStartRemark(&state.usage)
 	state.StoredKeys = s.terms.KeyEquals != "" && s.terms.KeyFormat == keyText &&
@@ -56,9 +66,9 @@ func (s *search) results() *recordList {
 
 func (s *search) gapCount() int64 {
 	if s.result.Undecoded {
-		return s.skipped + 1
+		return s.lost + 1
 	}
-	return s.skipped
+	return s.lost
 }
 
 // measureProgress estimates how much has been searched. All topics have the same weight, and so have the partitions of
@@ -80,7 +90,7 @@ func (s *search) measureProgress(state *searchState) {
 	state.Finished, state.Partitions = int64(s.partitions-open), int64(s.partitions)
 	state.Unfinished = atMost(state.Unfinished, maxRows)
 	if state.AcrossTopics {
-		state.Finished, state.Topics, state.Unfinished = int64(s.done), int64(len(s.names)), nil
+		state.Finished, state.Topics, state.Unfinished = int64(s.selected-len(s.names)+s.done), int64(s.selected), nil
 	}
 	state.Percent = min(int(100*done/float64(max(len(s.names), 1))), 99)
 }
@@ -94,29 +104,32 @@ func (p partitionCursor) share() float64 {
 	return min(max(float64(p.Next-p.Near)/float64(max(far-p.Near, 1)), 0), 1)
 }
 
-// nextLink returns the link that continues the search, or nil at its end.
+// nextLink returns the link that continues the search or retries its skipped parts, or nil if nothing is left.
 func (s *search) nextLink(totals searchTotals) *link {
-	if s.done == len(s.names) {
-		return nil
-	}
-	changes := append(spanParams(s.span()), "next", s.after.String(), "totals", totals.encode())
-	if s.acrossTopics() {
-		changes = append(changes, "next-topic", s.names[s.done])
-	}
+	changes := append(spanParams(s.span()), "totals", totals.encode())
 	if gaps := s.gapCount(); gaps > 0 {
 		changes = append(changes, "gaps", itoa(gaps))
 	}
-	next := &link{Text: "Continue", Address: s.searchURL(changes...) + "#records"}
-	if s.stop == "" {
-		next.Text = "Retry the skipped parts"
+	text := "Continue"
+	switch {
+	case s.done < len(s.names):
+		changes = append(changes, "next", s.after.String(), "skipped", s.skipped.String(), "retry", s.retry.String())
+		if s.acrossTopics() {
+			changes = append(changes, "next-topic", s.names[s.done])
+		}
+	case len(s.skipped) > 0:
+		text, changes = "Retry the skipped parts", append(changes, "retry", s.skipped.String())
+	default:
+		return nil
 	}
-	return next
+	return &link{Text: text, Address: s.searchURL(changes...) + "#records"}
 }
 
 // nearMissAddress returns the URL of the search with the suggested terms, or "" if there is no suggestion.
 func (s *search) nearMissAddress() string {
 	instead := s.result.Instead
-	if instead.Key+instead.Grep == "" {
+	replacesTwoTerms := instead.Key != "" && s.terms.Key != "" && s.terms.KeyEquals != ""
+	if instead.Key+instead.Grep == "" || s.terms.Invert || replacesTwoTerms {
 		return ""
 	}
 	changes := []string{"key", cmp.Or(instead.Key, s.terms.Key), "text", cmp.Or(instead.Grep, s.terms.Text)}
@@ -131,11 +144,7 @@ func (s *search) nearMissAddress() string {
 
 // searchURL is like chartURL, but returns the URL that starts the same search again.
 func (v *view) searchURL(changes ...string) string {
-	pairs := []string{"show", v.show, "key", v.terms.Key, "text", v.terms.Text,
-		"key-equals", v.terms.KeyEquals, "key-format", v.terms.KeyFormat}
-	if v.terms.Regexp {
-		pairs = append(pairs, "regexp", "1")
-	}
+	pairs := append(v.terms.parameters(), "show", v.show)
 	if v.acrossTopics() {
 		pairs = append(pairs, "view", viewSearch, "topic", "", "topics", strings.Join(v.topics, ","))
 	}

@@ -30,7 +30,7 @@ func TestSearchFindsWhatThePageShows(t *testing.T) {
 	s := n.site()
 	for terms, want := range map[string]string{
 		"key=k1": "#a #b", "key=^k1$": "#a", "key=k1&text=id": "#b", "text=a%2Bb+(x)": "#a", "text=k12": "#b",
-		"text=42": "#c", "text=ad+be": "#d", "text=far": "#e", "text=" + url.QueryEscape(`"id": 7`): "#b",
+		"text=42": "#c", "text=de+ad+be": "#d", "text=far": "#e", "text=" + url.QueryEscape(`"id": 7`): "#b",
 		"text=a.b": "", "text=a.b&regexp=1": "#a", "text=%3Cu+a": "#a #b #c #d #e", "text=6b+31": "",
 		fmt.Sprint("key=k&from=", began+1000, "&to=", began+4000): "#b",
 	} {
@@ -38,6 +38,7 @@ func TestSearchFindsWhatThePageShows(t *testing.T) {
 			t.Errorf("%s: %v, want %s", terms, got, want)
 		}
 	}
+	visit(t, s, "topic=t&text=ad+be", 200, "Search for those")
 	visit(t, s, "topic=t&key=(", 400, "Nothing was searched")
 	visit(t, s, "topic=t&key=.{999}", 400, "too large")
 }
@@ -73,6 +74,7 @@ func TestSearchInterruptsASlowExpression(t *testing.T) {
 	if got, _ := follow(t, s, query); !slices.Equal(got, []string{"#b"}) {
 		t.Errorf("the search continues with %v", got)
 	}
+	visit(t, s, query+"&invert=1", 200, "offset 0 was not searched", "-#a")
 	visit(t, s, "topic=t&text=x!", 200, "#a", "-was not searched")
 	visit(t, nodeOf(&log.Reader).site(), "topic=t&regexp=1&text=x.!", 200, "xx!", "-was not searched")
 }

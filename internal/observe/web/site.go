@@ -56,6 +56,8 @@ type Site struct {
 
 	visits    *semaphore.Weighted // limits concurrent console requests
 	diagnoses diagnosisCache
+
+	transactionWait time.Duration // for an open transaction that holds a match back
 }
 
 const (
@@ -67,12 +69,14 @@ const (
 func NewSite(o Options) *Site {
 	s := &Site{o: o, working: semaphore.NewWeighted(maxWorking), visits: semaphore.NewWeighted(maxVisits)}
 	s.searching = semaphore.NewWeighted(maxWorking - 1)
+	s.transactionWait = 3 * time.Second
 	s.life, s.end = context.WithCancel(context.Background())
 	askReplicas.Handle(o.Mux, s.handleReplicas)
 	askChart.Handle(o.Mux, s.handleChart)
 	askExtent.Handle(o.Mux, s.handleExtent)
 	askPart.Handle(o.Mux, s.handlePart)
 	askRecords.Handle(o.Mux, s.handleRecords)
+	askSearch.Handle(o.Mux, s.handleRecords)
 	askSchemas.Handle(o.Mux, s.handleSchemas)
 	return s
 }
@@ -158,6 +162,7 @@ type sitePage struct {
 	Search  *searchPage
 	Failure error
 
+	Form     *timeForm // lets the user correct the parameters that have caused Failure
 	Home     string
 	Warnings []string
 }
@@ -166,7 +171,7 @@ type sitePage struct {
 func (s *Site) ServePage(w http.ResponseWriter, r *http.Request) {
 	v, err := s.begin(w, r)
 	if err != nil {
-		s.fail(w, v, http.StatusBadRequest, err)
+		s.rejectParameters(w, v, err)
 		return
 	}
 	if !needsLogs(v.values) && !v.acrossTopics() {
@@ -185,6 +190,21 @@ func (s *Site) ServePage(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s.serveTopic(w, r, v)
+}
+
+// rejectParameters shows the form that has sent an invalid parameter again.
+func (s *Site) rejectParameters(w http.ResponseWriter, v *view, err error) {
+	page := sitePage{Failure: err}
+	switch {
+	case v.rejectedZone != "": // the header has that form
+	case v.show == showSearch && (v.acrossTopics() || needsLogs(v.values)):
+		page = sitePage{Search: &searchPage{Find: v.findForms()}}
+		page.Search.Find.Failure = err.Error()
+	case needsLogs(v.values):
+		page.Form = v.timeForm()
+		page.Form.At = v.timeFieldValue("at", v.at)
+	}
+	s.respond(w, v, http.StatusBadRequest, http.StatusText(http.StatusBadRequest), page)
 }
 
 func (s *Site) fail(w http.ResponseWriter, v *view, status int, err error) {

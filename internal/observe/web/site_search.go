@@ -11,6 +11,7 @@ import (
 
 	"tidemark/internal/base/await"
 	"tidemark/internal/kafka"
+	"tidemark/internal/storage/tier"
 )
 
 // maxSearches limits concurrent searches, because each holds one of the admin port's few connections.
@@ -36,7 +37,7 @@ func (v *view) findForms() *findForms {
 		f.AcrossTopics, f.Kept, f.Topics = true, v.parameters("view", "zone"), strings.Join(v.topics, ", ")
 		return f
 	}
-	f.Kept = v.parameters("topic", "zone", "exact", "node")
+	f.Kept = v.parameters("topic", "zone", "exact", "node", "reset")
 	f.Partition, f.Offset = v.values.Get("partition"), v.values.Get("offset")
 	f.Wider = v.searchURL("view", viewSearch, "topics", v.topic, "topic", "", "partition", "", "show", "", "exact", "",
 		"node", "")
@@ -102,12 +103,12 @@ func (s *Site) ServeSearch(w http.ResponseWriter, r *http.Request) {
 func (s *Site) findMatches(ctx context.Context, v *view, rows int) (list *recordList, status int, err error) {
 	ctx, cancel := await.WithTimeout(ctx, s.life, viewTimeout)
 	defer cancel()
-	if _, err := v.terms.matcher(v.topic, nil, v.warnOf("search")); err != nil {
+	if _, err := v.terms.conditions(v.warnOf("search")); err != nil {
 		return nil, http.StatusBadRequest, err
 	}
 	topics, unmatched := []string{v.topic}, []string(nil)
 	if v.acrossTopics() {
-		if topics, unmatched, err = s.selectTopics(v.topics); err != nil {
+		if topics, unmatched, err = s.selectTopics(v.topicPatterns()); err != nil {
 			return nil, http.StatusBadRequest, err
 		}
 	}
@@ -118,16 +119,15 @@ func (s *Site) findMatches(ctx context.Context, v *view, rows int) (list *record
 	for _, pattern := range unmatched {
 		found.skip(fmt.Sprintf("This node knows no topic that matches %s.", pattern))
 	}
-	return found.results(), http.StatusOK, nil
+	list = found.results()
+	list.Search.Command = s.searchCommand(ctx, v)
+	return list, http.StatusOK, nil
 }
 
-// selectTopics resolves names and patterns like those of "log cat --topic" to sorted names. Without any, it selects all
-// topics but the internal ones. A plain name is always selected, and the search reports it if it does not exist.
+// selectTopics resolves names and patterns like those of "log cat --topic" to sorted names. Only a pattern that
+// starts with an underscore matches internal topics. A plain name is always selected, and the search reports
+// it if it does not exist.
 func (s *Site) selectTopics(patterns []string) (names, unmatched []string, err error) {
-	includeInternal := len(patterns) > 0
-	if !includeInternal {
-		patterns = []string{"*"}
-	}
 	for _, pattern := range patterns {
 		if len(pattern) > maxParameter {
 			return nil, nil, fmt.Errorf("a topic name is longer than %d bytes", maxParameter)
@@ -141,7 +141,8 @@ func (s *Site) selectTopics(patterns []string) (names, unmatched []string, err e
 		}
 		before := len(names)
 		for topic := range s.o.Image().Topics() {
-			if ok, _ := path.Match(pattern, topic.Name); ok && (includeInternal || !kafka.IsInternalTopic(topic.Name)) {
+			internal := kafka.IsInternalTopic(topic.Name) || topic.Name == tier.MetadataTopic
+			if kafka.MatchesTopic(topic.Name, pattern) && (!internal || strings.HasPrefix(pattern, "_")) {
 				names = append(names, topic.Name)
 			}
 		}

@@ -38,6 +38,8 @@ type node struct {
 	open      *Transaction
 
 	openOffsets  map[int64]int64
+	stable       func(end int64) int64 // nil without open transactions
+	cleanedTo    int64
 	onlyTidemark bool
 }
 
@@ -68,6 +70,13 @@ func (n *node) Partitions(topic string) (all []Partition) {
 			OnlyTidemark: n.onlyTidemark, OpenTransactions: func() map[int64]int64 { return n.openOffsets }}
 		if log != nil {
 			p.Offline, p.HighWatermark = nil, log.EndOffset()
+			p.CleanedTo = func() (int64, error) { return n.cleanedTo, nil }
+			p.StableOffset = func() int64 {
+				if n.stable != nil {
+					return n.stable(log.EndOffset())
+				}
+				return log.EndOffset()
+			}
 		}
 		all = append(all, p)
 	}
@@ -174,7 +183,8 @@ func TestPageLooksPastMarkers(t *testing.T) {
 	}
 	s := nodeOf(&log.Reader).site()
 	visit(t, s, "topic=t&at=1790000400000", 200, "In partition 0, offset 1 is a transaction marker",
-		"Older records follow", "is at offset 800", "value 400.", "-value 1.")
+		"Older records follow", "is at offset 800", "value 1.", "List only the records from that time on")
+	visit(t, s, "topic=t&from=1790000400000&show=records", 200, "value 400.", "-value 1.")
 	visit(t, s, "topic=t&at=1790000000000", 200, "-is a transaction marker", "value 1.")
 	visit(t, s, "topic=t&from=1790000590000&to=1790009000000&show=records", 200, "value 590.", "value 599.")
 }

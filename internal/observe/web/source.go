@@ -44,11 +44,12 @@ type Partition struct {
 	RetentionNote string
 	// OpenTransactions returns the first offset of each open transaction, by producer id. It is nil for a [StaticReport].
 	OpenTransactions func() map[int64]int64
+	// StableOffset returns the current last stable offset, and CleanedTo the first offset that the cleaner has not seen.
+	// They are nil for a [StaticReport].
+	StableOffset func() int64
+	CleanedTo    func() (int64, error)
 	// Task returns the upload state, which only a leader knows. It is nil for a log that is not tiered.
 	Task func() survey.TieringTask
-
-	// originalLog is nil, unless readTiers has replaced Log with a temporary reader for both tiers.
-	originalLog *commitlog.Reader
 }
 
 // Position is a committed offset.

@@ -25,8 +25,13 @@ const (
 
 // ServeTail sends the newest records of a topic or partition as server-sent events. Each event is a JSON string with
 // table rows. If more than a page of records arrives between events, it skips the oldest and reports how many.
+//
+// The id of an event is a bookmark. The stream continues from the one in the header Last-Event-ID or in "next".
 func (s *Site) ServeTail(w http.ResponseWriter, r *http.Request) {
 	v, err := s.begin(w, r)
+	if id := r.Header.Get("Last-Event-ID"); id != "" && err == nil {
+		v.next, err = parseBookmark(id)
+	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
@@ -49,11 +54,11 @@ func (s *Site) ServeTail(w http.ResponseWriter, r *http.Request) {
 	defer ticker.Stop()
 	out := http.NewResponseController(w)
 	_ = out.SetWriteDeadline(v.now.Add(tailTime + viewTimeout))
-	v.warnOfIgnored("the live tail", "key", "key-equals", "text")
+	v.warnOfIgnored("the live tail", "key", "key-equals", "text", "header", "producer", "invert")
 	if len(v.warnings) > 0 {
 		err = tailEvent{Problems: v.warnings}.send(w)
 	}
-	for t := (tail{view: v}); err == nil; locator, err = s.locate(ctx, v.topic, v.partition) {
+	for t := (tail{view: v, next: v.next.offsets}); err == nil; locator, err = s.locate(ctx, v.topic, v.partition) {
 		if event := t.advance(ctx, locator); ctx.Err() != nil || event.send(w) != nil || out.Flush() != nil {
 			return
 		}
@@ -68,6 +73,7 @@ func (s *Site) ServeTail(w http.ResponseWriter, r *http.Request) {
 type tail struct {
 	*view
 	next     map[int32]int64 // the first offset that was not sent, by partition
+	waits    map[int32]int   // number of polls for which an open transaction has held a partition at the same offset
 	problems []string        // problems from the previous poll
 }
 
@@ -76,27 +82,48 @@ type tailEvent struct {
 	Problems []string // set only if they changed
 	Rows     []row    // the newest first
 	Skipped  int64    // number of skipped offsets
+	id       string   // empty if there are too many partitions
 }
+
+// longWaitPolls is the number of polls after which an open transaction is reported. Most end sooner.
+const longWaitPolls = 4
 
 // advance reads the new records of all partitions.
 func (t *tail) advance(ctx context.Context, locator *replicaLocator) (event tailEvent) {
 	starts := map[int32]int64{}
 	for _, id := range locator.ids {
 		starts[id] = unset
+		if next, known := t.next[id]; known {
+			starts[id] = next
+		}
 	}
-	maps.Copy(starts, t.next)
-	g := locator.gather(ctx, recordsRequest{Visitor: t.visitor, Topic: t.topic, Show: showTail, Starts: starts})
-	for id, at := range g.Cursors {
+	g := locator.gather(ctx, recordsRequest{Visitor: t.visitor, Topic: t.topic, Show: showTail, Starts: starts,
+		Resumed: t.waits == nil && len(t.next) > 0})
+	problems, waits := g.problems(), map[int32]int{}
+	for _, id := range slices.Sorted(maps.Keys(g.Cursors)) {
+		at := g.Cursors[id]
+		if at.Held && starts[id] == unset {
+			waits[id] = longWaitPolls
+		} else if at.Held && starts[id] == at.End {
+			waits[id] = t.waits[id] + 1
+		}
+		if waits[id] >= longWaitPolls && len(problems) < maxRows {
+			problems = append(problems, fmt.Sprintf("In partition %d, an open transaction holds back the records from "+
+				"offset %d on.", id, at.End))
+		}
 		if starts[id] != unset {
 			event.Skipped += max(at.End-starts[id], 0)
 		}
 		starts[id] = at.End
 	}
-	t.next = starts
+	t.next, t.waits = starts, waits
+	if len(starts) <= maxOpenPartitions {
+		event.id = bookmark{slices.Max(locator.ids) + 1, starts}.String()
+	}
 	event.Rows = t.present(g.Rows)
 	event.Skipped = max(event.Skipped-int64(len(g.Rows)), 0)
 	slices.Reverse(event.Rows)
-	if problems := g.problems(); !slices.Equal(problems, t.problems) {
+	if !slices.Equal(problems, t.problems) {
 		t.problems, event.Problems = problems, problems
 	}
 	return event
@@ -109,6 +136,9 @@ func (event tailEvent) send(w io.Writer) error {
 		return err
 	}
 	text, _ := json.Marshal(strings.TrimSpace(string(rows)))
+	if event.id != "" {
+		_, _ = fmt.Fprintf(w, "id: %s\n", event.id) // the next write reports the error
+	}
 	_, err = fmt.Fprintf(w, "data: %s\n\n", text)
 	return err
 }

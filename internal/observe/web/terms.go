@@ -1,11 +1,10 @@
 package web
 
 import (
-	"bytes"
-	"encoding/hex"
-	"encoding/json"
+	"cmp"
 	"errors"
 	"fmt"
+	"net/url"
 	"regexp"
 	"regexp/syntax"
 	"slices"
@@ -14,7 +13,6 @@ import (
 
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/schemas"
-	"tidemark/record"
 )
 
 // terms holds the search terms. They may contain personal data, so they must never be logged.
@@ -25,6 +23,11 @@ type terms struct {
 
 	KeyEquals string // a whole key
 	KeyFormat string // how KeyEquals is written
+
+	Headers   []string `json:",omitempty"` // as for "log cat --header"
+	Producers string   `json:",omitempty"` // as for "log cat --producer"
+	Invert    bool     `json:",omitempty"`
+	Committed bool     `json:",omitempty"` // as for "log cat --isolation read_committed"
 }
 
 // The values of the parameter "key-format".
@@ -34,49 +37,150 @@ const (
 	keyDecoded = "decoded" // as for "log cat --key-equals --decode"
 )
 
-// matcher matches search terms against records as they are displayed. A record must match all terms.
-type matcher struct {
-	exact, key, text    *inspect.Selector // nil if the term is empty
-	keyBytes, textBytes []byte            // set if the term looks like displayed hex, such as "00 2a"
-	storedKeys          [][]byte          // if set, every match has one of these keys, so the key index applies
+// The values of the parameter "isolation".
+const (
+	readCommitted   = "read_committed"
+	readUncommitted = "read_uncommitted"
+)
+
+// parseTerms returns usable terms also with an error, so that the form can show them.
+func parseTerms(values url.Values) (terms, error) {
+	isolation := cmp.Or(values.Get("isolation"), readCommitted)
+	t := terms{Key: values.Get("key"), Text: values.Get("text"), Regexp: values.Has("regexp"),
+		KeyEquals: values.Get("key-equals"), KeyFormat: values.Get("key-format"), Producers: values.Get("producer"),
+		Headers: slices.DeleteFunc(slices.Clone(values["header"]), func(text string) bool { return text == "" }),
+		Invert:  values.Has("invert"), Committed: isolation != readUncommitted}
+	if isolation != readCommitted && isolation != readUncommitted {
+		return t, fmt.Errorf("the isolation must be %s or %s", readCommitted, readUncommitted)
+	}
+	return t, nil
 }
 
-func (t terms) matcher(topic string, registry *schemas.Registry, warn func(string)) (*matcher, error) {
-	if len(t.Key) > maxParameter || len(t.Text) > maxParameter {
-		return nil, fmt.Errorf("a search term is longer than %d bytes", maxParameter)
+// parameters is the inverse of parseTerms, as key-value pairs for [view.chartURL].
+func (t terms) parameters() []string {
+	pairs := []string{"key", t.Key, "text", t.Text, "key-equals", t.KeyEquals, "key-format", t.KeyFormat,
+		"producer", t.Producers}
+	for _, text := range t.Headers {
+		pairs = append(pairs, "header", text)
 	}
-	m := &matcher{keyBytes: hexBytes(t.Key), textBytes: hexBytes(t.Text)}
+	if t.Regexp {
+		pairs = append(pairs, "regexp", "1")
+	}
+	if t.Invert {
+		pairs = append(pairs, "invert", "1")
+	}
+	if !t.Committed {
+		pairs = append(pairs, "isolation", readUncommitted)
+	}
+	return pairs
+}
+
+func (t terms) filterContent() bool {
+	return t.Key+t.KeyEquals+t.Text+t.Producers != "" || len(t.Headers) > 0
+}
+
+// needSchemas reports whether a term applies to decoded data.
+func (t terms) needSchemas() bool {
+	return t.Key+t.Text != "" || t.KeyEquals != "" && t.KeyFormat == keyDecoded
+}
+
+// grep returns Text as a regular expression.
+func (t terms) grep() string {
+	if t.Regexp {
+		return t.Text
+	}
+	if re, err := regexp.Compile(t.Text); err == nil {
+		if literal, whole := re.LiteralPrefix(); whole && literal == t.Text && !strings.Contains(t.Text, `": `) {
+			return t.Text // needless escapes would hide a notation of binary data
+		}
+	}
+	// Text copied from pretty-printed JSON may have an extra space after each colon.
+	return strings.ReplaceAll(regexp.QuoteMeta(t.Text), `": `, `": ?`)
+}
+
+// matcher applies search terms to the records of a topic.
+type matcher struct {
+	inspect.Selector
+	storedKeys [][]byte // if set, every match has one of these keys, so the key index applies
+}
+
+// matcher selects what the flags from [terms.addFlags] select. registry may be nil.
+func (t terms) matcher(topic string, registry *schemas.Registry, warn func(string)) (*matcher, error) {
+	if !t.needSchemas() {
+		registry = nil
+	}
+	c, err := t.conditions(warn)
+	if err != nil {
+		return nil, err
+	}
+	m, decodesKey := new(matcher), registry != nil && t.KeyFormat == keyDecoded
+	switch {
+	case c.WholeKey != nil && decodesKey:
+		c.WholeKey = c.WholeKey.WithEncodings(registry.LookUpKey(topic, t.KeyEquals))
+	case c.WholeKey != nil && registry != nil && t.KeyFormat == keyText:
+		c.WholeKey = inspect.NewStoredKeyTerm([]byte(t.KeyEquals))
+	}
+	if c.OneKey() && !decodesKey {
+		m.storedKeys = c.WholeKey.IndexKeys(false)
+	}
+	m.Selector = inspect.NewSelector(topic, c, registry)
+	return m, nil
+}
+
+const maxHeaderTerms = 8
+
+func (t terms) check() error {
+	for _, text := range append([]string{t.Key, t.Text, t.Producers}, t.Headers...) {
+		if len(text) > maxParameter {
+			return fmt.Errorf("a search term is longer than %d bytes", maxParameter)
+		}
+		if !utf8.ValidString(text) { // JSON would change it on the way to other brokers
+			return errors.New("a search term is not valid UTF-8; write it in hex, as in 0x00c8")
+		}
+	}
+	switch {
+	case len(t.Headers) > maxHeaderTerms:
+		return fmt.Errorf("a search takes at most %d headers", maxHeaderTerms)
+	case t.Invert && !t.filterContent():
+		return errors.New("inverting needs a key, a text, a header or a producer; it does not negate the time range")
+	}
+	return nil
+}
+
+func (t terms) conditions(warn func(string)) (c inspect.Conditions, err error) {
+	if err := t.check(); err != nil {
+		return c, err
+	}
+	c.Invert = t.Invert
 	if t.KeyEquals != "" {
-		term, err := t.exactKey(warn)
-		if err != nil {
-			return nil, err
+		if c.WholeKey, err = t.exactKey(warn); err != nil {
+			return c, err
 		}
-		var keySchemas *schemas.Registry
-		if t.KeyFormat == keyDecoded {
-			keySchemas = registry
-		}
-		m.exact = new(inspect.NewSelector(topic, inspect.Conditions{WholeKey: term}, keySchemas))
-		m.storedKeys = term.IndexKeys(t.KeyFormat == keyDecoded)
 	}
 	if t.Key != "" {
-		pattern, err := inspect.NewPatternTerm(t.Key, compile, warn)
+		term, err := inspect.NewPatternTerm(t.Key, compile, warn)
 		if err != nil {
-			return nil, fmt.Errorf(`the key is not a usable regular expression (%w); \Q…\E quotes any text`, err)
+			return c, fmt.Errorf(`the key is not a usable regular expression (%w); \Q…\E quotes any text`, err)
 		}
-		m.key = new(inspect.NewSelector(topic, inspect.Conditions{Keys: []*inspect.Term{pattern}}, registry))
+		c.Keys = append(c.Keys, term)
 	}
 	if t.Text != "" {
-		expression := t.Text
-		if !t.Regexp { // text copied from pretty-printed JSON may have an extra space after each colon
-			expression = strings.ReplaceAll(regexp.QuoteMeta(t.Text), `": `, `": ?`)
-		}
-		term, err := inspect.NewPatternTerm(t.Text, func(string) (*regexp.Regexp, error) { return compile(expression) }, warn)
+		term, err := inspect.NewPatternTerm(t.grep(), compile, warn)
 		if err != nil {
-			return nil, fmt.Errorf("the text cannot be searched for: %w", err)
+			return c, fmt.Errorf("the text cannot be searched for: %w", err)
 		}
-		m.text = new(inspect.NewSelector(topic, inspect.Conditions{Greps: []*inspect.Term{term}}, registry))
+		c.Greps = append(c.Greps, term)
 	}
-	return m, nil
+	for _, text := range t.Headers {
+		if name, _, found := strings.Cut(text, ": "); found && !strings.Contains(name, "=") {
+			return c, errors.New("separate the name and the value of a header with =")
+		}
+		c.Headers = append(c.Headers, inspect.ParseHeader(text))
+	}
+	if t.Producers != "" {
+		c.Producers, err = inspect.ParseProducers(t.Producers)
+	}
+	return c, err
 }
 
 func (t terms) exactKey(warn func(string)) (*inspect.Term, error) {
@@ -93,18 +197,8 @@ func (t terms) exactKey(warn func(string)) (*inspect.Term, error) {
 		return inspect.NewStoredKeyTerm(key), nil
 	case t.KeyFormat != keyText && t.KeyFormat != keyDecoded:
 		return nil, fmt.Errorf("the key format must be %s, %s or empty", keyHex, keyDecoded)
-	case t.KeyFormat == keyDecoded && !json.Valid([]byte(t.KeyEquals)):
-		warn("a decoded key is JSON, so a string needs double quotes")
 	}
 	return inspect.NewKeyTerm(t.KeyEquals, warn), nil
-}
-
-func (m *matcher) stopWhen(expired func() bool) {
-	for _, s := range []*inspect.Selector{m.key, m.text} {
-		if s != nil {
-			s.StopWhen(expired)
-		}
-	}
 }
 
 // maxInstructions limits the compiled size of a regular expression, which bounds the work per input byte.
@@ -125,54 +219,14 @@ func compile(expression string) (*regexp.Regexp, error) {
 	return regexp.Compile(expression)
 }
 
-// hexBytes returns the bytes of a text such as "00 2a ff", or nil.
-func hexBytes(text string) []byte {
-	data, err := hex.DecodeString(strings.ReplaceAll(text, " ", ""))
-	if err != nil || len(data) == 0 || !strings.EqualFold(fmt.Sprintf("% x", data), strings.TrimSpace(text)) {
-		return nil
-	}
-	return data
-}
-
-// showsInHex reports whether data contains the given bytes and is displayed in hexadecimal.
-func showsInHex(data, part []byte) bool {
-	return part != nil && bytes.Contains(data, part) && isBinary(data, listedBytes)
-}
-
-// matches reports whether r matches all terms. It also reports whether schema-encoded data had to be searched
-// undecoded. If each term either matches or only just misses, r does not match, and instead holds the terms that would
-// have matched. A term that looks like hex bytes also matches binary data that is displayed that way.
-func (m *matcher) matches(r *record.Record) (matches, undecoded bool, instead inspect.Suggestion) {
-	var byKey, byText inspect.Suggestion
-	if m.exact != nil { // a suggestion takes the place of the key's regular expression, so that must be unused
-		if matches, undecoded, byKey = m.exact.Selects(nil, r); !matches && (byKey.Key == "" || m.key != nil) {
-			return false, undecoded, instead
-		}
-	}
-	if m.key != nil && !showsInHex(r.Key, m.keyBytes) {
-		if matches, undecoded, byKey = m.key.Selects(nil, r); !matches && byKey.Key == "" {
-			return false, undecoded, instead
-		}
-	}
-	inHeader := func(h record.RecordHeader) bool { return showsInHex(h.Value, m.textBytes) }
-	if m.text != nil && !showsInHex(r.Key, m.textBytes) && !showsInHex(r.Value, m.textBytes) &&
-		!slices.ContainsFunc(r.Headers, inHeader) {
-		if matches, undecoded, byText = m.text.Selects(nil, r); !matches && byText.Grep == "" {
-			return false, undecoded, instead
-		}
-	}
-	instead = inspect.Suggestion{Key: byKey.Key, Grep: byText.Grep}
-	return instead == inspect.Suggestion{}, undecoded, instead
-}
-
 // excerpt returns the context around a match in a key or value, if truncation would hide the match.
 func (m *matcher) excerpt(data []byte) string {
 	const margin = 40
-	if m.text == nil || len(data) <= listedBytes {
+	if len(data) <= listedBytes {
 		return ""
 	}
-	text, at := m.text.Find(data)
-	if _, visible := m.text.Find(data[:listedBytes]); at == nil || visible != nil && at[1] <= listedBytes {
+	text, at := m.Find(data)
+	if _, visible := m.Find(data[:listedBytes]); at == nil || visible != nil && at[1] <= listedBytes {
 		return ""
 	}
 	around := atMost(text[max(at[0]-margin, 0):min(at[1]+margin, len(text))], listedBytes)

@@ -103,7 +103,6 @@ func (r *recordReader) readTiers(ctx, storeCtx context.Context, p Partition, cur
 		return read(ctx, p, cursor)
 	}
 	both := p
-	both.originalLog = p.Log
 	var rows []row
 	var err error
 	if both.Log, err = p.Log.TieredLog(storeCtx).Reader(); err == nil {

@@ -19,6 +19,7 @@ type TopicPage struct {
 
 	Find       *findForms
 	Reset      *resetPanel
+	Replays    []string     `json:",omitempty"` // where a lookup of the selected time also leads to older records
 	Trace      *lookupTrace `json:"Walk"`
 	Records    *recordList
 	Consumers  *consumersPanel
@@ -73,7 +74,7 @@ func (v *view) topicPage(positions groupPositions, partitions int) *TopicPage {
 	state := v.consumerState(positions)
 	page := &TopicPage{Drawn: true, Heading: v.heading(), Problems: atMost(v.problems, maxRows), Controls: v.controls(),
 		Consumers: v.consumersPanel(state), Tiers: v.tieringPanel()}
-	page.Heading.Of = partitions
+	page.Heading.Of, page.Replays = partitions, v.replays()
 	if v.bars != nil {
 		page.Chart, page.Form = v.chart(state), v.timeForm()
 		page.Lookups, page.Retention = v.lookupsPanel(), v.retentionPanel()

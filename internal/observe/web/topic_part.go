@@ -37,6 +37,8 @@ type partitionFacts struct {
 	DeletedMax *commitlog.TimestampOffset `json:",omitempty"`
 	// Marker is set if a lookup of the selected time returns a transaction marker before much older records.
 	Marker *logsearch.MarkerHit `json:",omitempty"`
+	// Older is set instead if that lookup returns a record that is followed by some from before the selected time.
+	Older *olderRecords `json:",omitempty"`
 
 	Policy                      commitlog.CleanupPolicy
 	RetentionMs, RetentionBytes int64
@@ -79,7 +81,7 @@ func (v *view) describeLoaded(ctx context.Context, rows []int32) (part topicPart
 			facts.DeletedMax = &deleted
 		}
 		if v.at != unset && !v.inReport() {
-			facts.Marker = v.markerHit(ctx, p)
+			facts.Marker, facts.Older = v.checkLookup(ctx, p)
 		}
 		if facts.HasRow {
 			facts.Blocks, facts.LargestSegment = v.blocks(p, maxBlocks/len(rows))

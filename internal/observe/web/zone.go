@@ -37,9 +37,25 @@ func (v *view) zoneForm() *zoneForm {
 	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(v.values)), func(key string) bool { return key == "zone" })
 	f := &zoneForm{Name: v.zoneName(), Value: strings.TrimSpace(v.values.Get("zone")), Rejected: v.rejectedZone}
 	for _, key := range keys { // includes empty values, because "exact" and "regexp" need none
-		f.Kept = append(f.Kept, parameter{key, v.values.Get(key)})
+		for _, value := range v.values[key] {
+			f.Kept = append(f.Kept, parameter{key, v.inAnyZone(key, value)})
+		}
 	}
 	return f
+}
+
+// inAnyZone replaces a local time with its instant. A time such as "1h ago" stays relative.
+func (v *view) inAnyZone(key, text string) string {
+	ms, isTime := map[string]int64{"from": v.from, "to": v.to, "at": v.at}[key]
+	if _, isEnd := endsOfLog[strings.ToLower(strings.TrimSpace(text))]; !isTime || isEnd || ms == unset {
+		return text
+	}
+	_, offset := v.now.Zone()
+	other := v.now.In(time.FixedZone("", offset+1))
+	if same, err := parseTime(text, other, func(string) {}); err == nil && same == ms {
+		return text
+	}
+	return human.TimeArgument(ms)
 }
 
 // zoneName uses the abbreviation and the offset for the system's zone, whose name Go does not know.

@@ -2,7 +2,9 @@ package inspect
 
 import (
 	"cmp"
+	"errors"
 	"slices"
+	"strconv"
 	"strings"
 
 	"tidemark/internal/offline/schemas"
@@ -47,6 +49,18 @@ func ParseHeader(text string) recordfilter.Header {
 		h.Values = headerValues(value)
 	}
 	return h
+}
+
+// ParseProducers reads producer ids that are separated by commas.
+func ParseProducers(text string) (ids []int64, _ error) {
+	for item := range strings.SplitSeq(text, ",") {
+		id, err := strconv.ParseInt(strings.TrimSpace(item), 10, 64)
+		if err != nil || id < -1 {
+			return nil, errors.New("specify producer ids, as tidemark log top --group-by producer lists them")
+		}
+		ids = append(ids, id)
+	}
+	return ids, nil
 }
 
 func headerValues(text string) [][]byte {

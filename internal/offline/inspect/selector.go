@@ -1,7 +1,10 @@
 package inspect
 
 import (
+	"slices"
+
 	"tidemark/internal/offline/schemas"
+	recordfilter "tidemark/internal/storage/search/filter"
 	"tidemark/record"
 )
 
@@ -74,6 +77,18 @@ func (s *Selector) StopWhen(expired func() bool) {
 			t.expression.expired = expired
 		}
 	}
+}
+
+// MatchesHeader reports whether a header alone meets one of the conditions.
+func (s *Selector) MatchesHeader(h record.RecordHeader) bool {
+	var c comparison
+	for _, t := range s.conditions.Greps {
+		t.compareHeader(&c, h)
+	}
+	r := &record.Record{Headers: []record.RecordHeader{h}}
+	return c.outcome == hit || slices.ContainsFunc(s.conditions.Headers, func(wanted recordfilter.Header) bool {
+		return recordfilter.HasHeaders([]recordfilter.Header{wanted}, r)
+	})
 }
 
 // Find returns the bounds of the first match of the first regular expression of Greps in text, or nil. The text is

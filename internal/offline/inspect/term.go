@@ -129,6 +129,7 @@ func NewPatternTerm(text string, compile func(string) (*regexp.Regexp, error), w
 		for _, data := range KeysPrintedAs(string(p.needed[0])) {
 			t.forms = append(t.forms, termVariant{data, true, true, nearMiss, nearMiss})
 		}
+		t.addHeader(string(p.needed[0]))
 	}
 	t.addLiteral(text, termVariant{})
 	if core != text && core != "" {

@@ -84,6 +84,7 @@ func whyScenario(t *testing.T, c *cluster.Cluster) {
 			"No problems found", "node 1, because it runs Kafka", "node 101, because it runs Kafka")
 	})
 	n.AwaitPage(t, "/?view=nodes", http.StatusOK, "runs Kafka", n.Dir(), c.Broker(3).Dir())
+	n.AwaitPage(t, "/?topic="+w.Topic+"&header=absent", http.StatusOK, "The search is complete", "covered 3 partitions")
 	w.Check(t)
 }
 

@@ -132,6 +132,13 @@ async function mouse(page) {
   await page.locator("#walk summary").click();
   assert.equal(await page.locator(".walk [aria-current]:visible").count(), 4);
   await picture(page, "walk");
+
+  await page.getByText("Go to a time", { exact: true }).click();
+  await page.getByLabel("From", { exact: true }).fill("3h ago");
+  await page.getByLabel("To", { exact: true }).fill("2h ago");
+  await page.getByRole("button", { name: "Show", exact: true }).click();
+  await page.locator("#records h2", { hasText: /Records from .* before/ }).waitFor();
+  assert.equal(parameter(page, "at"), "");
 }
 
 async function keyboard(page) {
@@ -174,7 +181,7 @@ async function timeZone(page) {
   await page.getByLabel("Show times in").fill("UTC");
   await picture(page, "zone", false);
   await page.getByRole("button", { name: "Change" }).click();
-  await page.locator("#records", { hasText: /Times in UTC.*is complete.*found\s+0 records/s }).waitFor();
+  await page.locator("#records", { hasText: /Times in UTC.*is complete.*found\s+1 record/s }).waitFor();
   await page.getByRole("link", { name: "Nodes" }).click();
   await page.waitForURL(/view=nodes&zone=UTC/);
   await visit(page, "/?topic=orders&at=2026-07-01+12:00#reset");
@@ -257,9 +264,23 @@ async function tail(page) {
   await page.getByRole("button", { name: "Resume" }).press("Enter");
   await newest("second");
   assert.equal(await page.getByText("<u>first</u>").count(), 1);
+  await page.getByRole("button", { name: "Pause" }).press("Enter");
+  for (let i = 1; i <= 30; i++) await produce(`paused ${i}`);
+  await page.getByRole("button", { name: "Resume" }).press("Enter");
+  await newest("paused 30");
+  await page.getByText("5 offsets skipped").waitFor();
   await page.mouse.move(0, 0);
   await page.locator(".lead", { hasNotText: summary }).waitFor();
   await picture(page, "tail");
+
+  await page.route((url) => url.pathname === "/tail", (route) => route.fulfill({ status: 404, body: "no such topic" }));
+  await page.reload();
+  await status("The live view has ended: no such topic");
+
+  await page.unrouteAll();
+  await visit(page, "/?topic=orders&show=tail");
+  await page.locator(".partitions h2").evaluate((heading) => (heading.textContent = "stale"));
+  await page.locator(".partitions h2", { hasText: "Partitions" }).waitFor();
 }
 
 async function search(page) {
@@ -301,6 +322,15 @@ async function search(page) {
 
   await visit(page, "/?topic=orders&key=customer");
   await shows(/many matches.*The search is not complete/s);
+
+  await visit(page, "/?topic=orders&partition=0&key=customer&from=30m+ago");
+  await shows(/not complete.*an open transaction holds back.*tidemark log cat/s);
+  await click("Retry the skipped parts");
+  await page.getByRole("button", { name: "Retry the skipped parts" }).waitFor();
+  assert.equal(await page.locator(".retriable").count(), 1);
+  await page.getByLabel("Include aborted and uncommitted records").check();
+  await click("Search");
+  await shows("The search is complete");
 }
 
 async function readOnly(page) {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -78,18 +77,12 @@ func setKeyOnce(key **string) func(string) error {
 	}
 }
 
-func (s *selectionFlags) setProducers(text string) error {
+func (s *selectionFlags) setProducers(text string) (err error) {
 	if s.producers != nil {
 		return errors.New("a record has only one producer; to select several, pass a list such as --producer 5,7")
 	}
-	for item := range strings.SplitSeq(text, ",") {
-		id, err := strconv.ParseInt(strings.TrimSpace(item), 10, 64)
-		if err != nil || id < -1 {
-			return errors.New("specify producer ids, as tidemark log top --group-by producer lists them")
-		}
-		s.producers = append(s.producers, id)
-	}
-	return nil
+	s.producers, err = inspect.ParseProducers(text)
+	return err
 }
 
 func (s *selectionFlags) committed() bool   { return s.isolation == readCommitted }

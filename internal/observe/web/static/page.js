@@ -95,14 +95,16 @@ async function refreshChart(address) {
   const response = await fetch(address);
   const fresh = new DOMParser().parseFromString(await response.text(), "text/html");
   if (!response.ok || one(".plot:hover, .chart:focus-within")) return;
-  for (const part of [".lead", ".omissions", ".chart", ".numbers tbody"]) one(part)?.replaceWith(one(part, fresh) ?? "");
+  for (const part of [".lead", ".omissions", ".chart", ".numbers tbody", ".consumers", ".partitions"]) {
+    if (!one(`${part}:focus-within`)) one(part)?.replaceWith(one(part, fresh) ?? "");
+  }
   enhanceChart();
 }
 
 function followTail(status) {
   const keptRows = 100, refreshMs = 5000;
   const body = one("#records tbody"), button = one("#records button");
-  let source = null, paused = false;
+  let source = null, paused = false, position = "";
 
   // A hidden tab gives up its stream, because the broker allows only a few.
   function connect() {
@@ -110,24 +112,36 @@ function followTail(status) {
     button.textContent = paused ? "Resume" : "Pause";
     status.textContent = paused ? "Paused" : "Connecting";
     if (paused || document.hidden) return;
-    source = new EventSource(status.dataset.tail);
+    source = new EventSource(status.dataset.tail + (position && `&next=${position}`));
     source.onopen = () => {
       status.textContent = "Live";
-      body.replaceChildren(); // every stream begins with the newest records
+      if (!position) body.replaceChildren(); // such a stream begins with the newest records
     };
     source.onmessage = (event) => {
+      position = event.lastEventId || position;
       body.insertAdjacentHTML("afterbegin", JSON.parse(event.data)); // escaped by the server
       while (body.rows.length > keptRows) body.deleteRow(-1);
     };
     source.onerror = () => {
-      const refused = source.readyState === EventSource.CLOSED;
-      status.textContent = refused ? "The broker rejected the live tail. Close other tails and reload." : "Reconnecting";
+      status.textContent = "Reconnecting";
+      if (source.readyState === EventSource.CLOSED) explainRefusal();
     };
+  }
+
+  // An EventSource hides the response, so this asks again.
+  async function explainRefusal() {
+    const response = await fetch(new URL(status.dataset.tail, location.origin + location.pathname)).catch(() => null);
+    if (response && !response.ok) {
+      status.textContent = `The live view has ended: ${await response.text()}`;
+      return;
+    }
+    await response?.body.cancel();
+    setTimeout(connect, refreshMs);
   }
 
   async function refresh() {
     if (source?.readyState === EventSource.OPEN) {
-      await refreshChart(`${new URL(source.url).search}&show=chart`).catch(() => {}); // the status shows failures
+      await refreshChart(`${new URL(status.dataset.tail, location.href).search}&show=chart`).catch(() => {}); // the status shows failures
     }
     setTimeout(refresh, refreshMs);
   }
@@ -193,6 +207,7 @@ function continueSearch(card) {
     const { signal } = (running = new AbortController());
     const limit = rows.length + rowsPerRun;
     let outcome = "";
+    if (!one("[data-stop]", card)) for (const note of card.querySelectorAll(".retriable")) note.remove();
     try {
       do {
         show("Searching…");
