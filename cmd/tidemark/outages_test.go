@@ -51,6 +51,7 @@ var clusterCommands = []clusterCommand{
 	{line: "log groups CLUSTER --topic orders --from 0", output: "readers has read", allBrokers: true},
 	{line: "log histogram CLUSTER --topic orders", output: "orders"},
 	{line: "log repair CLUSTER --config SERVER"},
+	{line: "log replay CLUSTER --topic orders --as NEW --apply", output: "wrote 2 records"},
 	{line: "log top CLUSTER --topic orders", output: "orders"},
 	{line: "log verify CLUSTER --config SERVER"},
 	{line: "standby add CLUSTER --node 7 orders", status: 1, output: "7"},

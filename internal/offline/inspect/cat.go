@@ -170,6 +170,9 @@ func (c *catSink) search(fsys vfs.FS, cfg commitlog.Config, f *filter) error {
 	defer log.Close()
 	defer func() { c.committed.close() }()
 	f.use(o, t.Topic)
+	if f.keepsBatches && o.Empty() && !o.Timed() {
+		f.whole.From, f.whole.To = o.Offsets(log)
+	}
 	c.CatState = cmp.Or(o.State, new(CatState))
 	c.counted = c.undecoded
 	defer c.omitUndecoded()

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"unsafe"
 
+	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/schemas"
 	recordfilter "tidemark/internal/storage/search/filter"
 	"tidemark/record"
@@ -24,6 +25,9 @@ type filter struct {
 	extract   Extractor
 	withKeys  bool
 	isAborted func(*record.Header) bool // may be nil
+
+	keepsBatches bool        // see [SelectBatches]
+	whole        scan.Window // the offsets at which every record is selected
 }
 
 func (f *filter) use(o *CatOptions, topic string) {
@@ -55,6 +59,9 @@ type matches struct {
 	view    DecodedRecord  // the current record
 	current evaluation     // of the current record
 	grown   int            // bytes of memory added by the current record
+
+	entry      []byte // of the current batch
+	batchMatch int    // its index in found, or -1
 }
 
 // match is a record that passed the filter, its text, or a remark.
@@ -64,6 +71,7 @@ type match struct {
 	key     []byte
 	text    []byte
 	info    LineInfo // set with text
+	offsets []int64  // of the selected records, if text is their batch
 	*remark          // nil for a selected record
 }
 
@@ -110,6 +118,11 @@ func (m *matches) Batch(h *record.Header, entry []byte, again bool) bool {
 	m.kept = false
 	m.aborted = nil
 	if h.IsControl() && !m.control || !m.Invert && !recordfilter.HasProducer(m.Producers, h) {
+		return false
+	}
+	m.entry, m.batchMatch = entry, -1
+	if m.selectsWhole(h) {
+		m.keepBatch()
 		return false
 	}
 	if again || h.Codec() != record.None {
@@ -159,6 +172,10 @@ func (m *matches) batchAborted() bool {
 }
 
 func (m *matches) keepRecord(r *record.Record, e *evaluation) {
+	if m.keepsBatches {
+		m.keepOffset(r.Offset)
+		return
+	}
 	start := len(m.text)
 	found := match{info: LineInfo{r.Offset, r.Timestamp, r.Value == nil, m.batch.IsTransactional(), m.batchAborted()}}
 	if m.extract != nil {

@@ -82,32 +82,40 @@ func NeedsOnlyHeader(h *record.Header) bool {
 }
 
 func (b *batcher) canReuse(in fetchedBatch) bool {
-	return NeedsOnlyHeader(&in.Header) && b.offsets.start <= in.BaseOffset && in.LastOffset < b.offsets.end &&
+	return NeedsOnlyHeader(&in.Header) && in.selected == nil &&
+		b.offsets.start <= in.BaseOffset && in.LastOffset < b.offsets.end &&
 		(len(in.data) <= b.maxBytes || in.Count == 1) && !b.omitted.overlaps(in.BaseOffset, in.LastOffset)
 }
 
-// encode keeps the codec of the source. A record above the limit is accepted only if it compresses well, so it gets the
-// highest level.
+// encode keeps the codec of the source.
 func (b *batcher) encode(in fetchedBatch) error {
-	e, codec := &b.encoder, in.Codec()
+	if err := b.flushBefore(in.Codec()); err != nil {
+		return err
+	}
+	return in.eachSelected(func(r *record.Record) error { return b.encodeRecord(r, in.Codec()) })
+}
+
+// flushBefore ends the current batch, unless records with that codec should be merged into it.
+func (b *batcher) flushBefore(codec record.Codec) error {
+	e := &b.encoder
 	if !e.empty() && (e.builder.SizeBytes() >= b.sizes.merged || codec != record.None && codec != e.codec) {
+		return b.flush()
+	}
+	return nil
+}
+
+// encodeRecord gives a record above the limit the highest level, because it is accepted only if it compresses well.
+func (b *batcher) encodeRecord(r *record.Record, codec record.Codec) error {
+	if r.Offset < b.offsets.start || r.Offset >= b.offsets.end || b.omitted.overlaps(r.Offset, r.Offset) {
+		return nil
+	}
+	size, limit := MaxSize(r), min(b.maxBytes, maxEncodedBytes)-record.HeaderSize
+	if b.encoder.size+size > limit {
 		if err := b.flush(); err != nil {
 			return err
 		}
 	}
-	limit := min(b.maxBytes, maxEncodedBytes) - record.HeaderSize
-	return eachRecord(in.data, func(r *record.Record) error {
-		if r.Offset < b.offsets.start || r.Offset >= b.offsets.end || b.omitted.overlaps(r.Offset, r.Offset) {
-			return nil
-		}
-		size := MaxSize(r)
-		if e.size+size > limit {
-			if err := b.flush(); err != nil {
-				return err
-			}
-		}
-		return e.add(r, r.Offset, codec, size > limit)
-	})
+	return b.encoder.add(r, r.Offset, codec, size > limit)
 }
 
 func (b *batcher) flush() error {

@@ -37,7 +37,7 @@ func stored(change func(*record.BuilderOptions), size int, offsets ...int64) fet
 			panic(err)
 		}
 	}
-	return fetchedBatch{must.Value(record.ParseHeader(b.Bytes())), b.Bytes()}
+	return fetchedBatch{Header: must.Value(record.ParseHeader(b.Bytes())), data: b.Bytes()}
 }
 
 func convert(t *testing.T, from int64, maxBytes int, in ...fetchedBatch) (out []batch) {

@@ -1,6 +1,6 @@
 // Package copytopic implements "tidemark copy-topic", which writes the records of a topic to another cluster. Kafka's
 // console tools cannot do that without losing timestamps, partitions and binary values. [Import] writes the records
-// of any other source in the same way.
+// of any other source in the same way, and [Replay] a selection of records.
 //
 // Each partition is written in windows, which are runs of batches that are sent without waiting for each response. A
 // checkpoint records how far a partition is known to be copied, and which records were sent after that. A later run

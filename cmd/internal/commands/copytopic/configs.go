@@ -15,6 +15,7 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/client/clusterlog"
 	"tidemark/internal/base/parallel"
+	"tidemark/internal/human/shell"
 	"tidemark/internal/offline/targetconfig"
 )
 
@@ -75,18 +76,17 @@ func (c *copier) checkConfigs(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("read topic %s at %s: %w", c.topic, c.from, err)
 	}
-	return c.refusal(target.ToKeep(records), target.ToAccept(records))
+	return refusal(c.configsCommand, c.as, target.ToKeep(records), target.ToAccept(records))
 }
 
 // refusal returns nil if the target needs no change.
-func (c *copier) refusal(toKeep, toAccept targetconfig.Changes) error {
+func refusal(tool shell.Command, topic string, toKeep, toAccept targetconfig.Changes) error {
 	changes := slices.Concat(toKeep, toAccept)
 	if len(changes) == 0 {
 		return nil
 	}
-	tool := c.configsCommand
 	text := fmt.Sprintf("in topic %s, %s\nto fix that, run: %s\nto undo the fix once the consumers have read the "+
-		"records, run: %s", c.as, changes.Harms(), changes.Command(tool, c.as), changes.Undo().Command(tool, c.as))
+		"records, run: %s", topic, changes.Harms(), changes.Command(tool, topic), changes.Undo().Command(tool, topic))
 	if len(toKeep) > 0 {
 		text += "\nif the topic is meant to delete those records, pass --allow-deletion instead"
 	}

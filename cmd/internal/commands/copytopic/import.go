@@ -19,13 +19,14 @@ const ImportGroupPrefix = "tidemark-restore-"
 
 // IsCheckpointGroup reports whether the offsets of a group are checkpoints of this package.
 func IsCheckpointGroup(name string) bool {
-	return strings.HasPrefix(name, groupPrefix) || strings.HasPrefix(name, ImportGroupPrefix)
+	return strings.HasPrefix(name, groupPrefix) || strings.HasPrefix(name, ImportGroupPrefix) ||
+		strings.HasPrefix(name, ReplayGroupPrefix)
 }
 
 var (
 	// ErrOtherRecords means that the target of an [Import] has records of other clients where its own belong.
 	ErrOtherRecords = errors.New("the topic has records of other clients")
-	// ErrOtherRun means that another run of an [Import] has saved its state since this one read it.
+	// ErrOtherRun means that another run of an [Import] or a [Replay] has saved its state since this one read it.
 	ErrOtherRun = errors.New("another run of this restore has started meanwhile, so this one stops")
 )
 

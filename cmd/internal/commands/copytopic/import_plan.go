@@ -8,8 +8,6 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
-
-	"tidemark/internal/base/parallel"
 )
 
 // Plan finds in the target where each partition continues, and changes nothing. It reports whether the target has
@@ -45,18 +43,6 @@ func (m *Import) Plan(ctx context.Context, sources []ImportSource) (bool, error)
 	return mixed.Load(), err
 }
 
-// eachInTarget visits the partitions that exist in the target, several at once.
-func (m *Import) eachInTarget(ctx context.Context, visit func(*topicReader, *partition) error) error {
-	reader := m.target.newReader(ctx)
-	defer reader.close()
-	return parallel.For(maxParallel, min(len(m.partitions), len(m.target.offsets)), func(i int) error {
-		if err := visit(reader, m.partitions[i]); err != nil {
-			return fmt.Errorf("check the records of %s-%d: %w", m.target.name, i, err)
-		}
-		return nil
-	})
-}
-
 // deriveProducer returns the same producer for runs that start at the same time. Allocated ids would differ, and a
 // checkpoint cannot be replaced conditionally. Brokers accept any id, and allocate theirs upwards from 0.
 func (m *Import) deriveProducer() producer {
@@ -70,8 +56,7 @@ func (m *Import) deriveProducer() producer {
 			fmt.Fprintln(hash, i, r.start)
 		}
 	}
-	const lowest = 1 << 62 // the tools that reserve the ids in a log ignore those from here on
-	return producer{ID: lowest + int64(binary.BigEndian.Uint64(hash.Sum(nil))%lowest)}
+	return producer{ID: lowestDerivedID + int64(binary.BigEndian.Uint64(hash.Sum(nil))%lowestDerivedID)}
 }
 
 // savedCheckpoint returns the checkpoint from which the search in the target starts.

@@ -21,6 +21,10 @@ type producer struct {
 	Digest   uint32 `json:"digest,omitempty"`
 }
 
+// lowestDerivedID begins the producer ids that are derived instead of allocated. The tools that reserve the ids in a
+// log ignore those.
+const lowestDerivedID = 1 << 62
+
 // withoutID is a producer that is not idempotent.
 var withoutID = producer{ID: -1, Epoch: -1, Sequence: -1}
 
@@ -63,7 +67,17 @@ func (p producer) wrote(b fetchedBatch) bool {
 }
 
 // newProducer returns an idempotent producer if the target allows that. Before Kafka 2.8, that needs its own ACL.
-func (t *topic) newProducer(ctx context.Context) (p producer, err error) {
+func (t *topic) newProducer(ctx context.Context) (producer, error) {
+	p, err := t.initProducer(ctx)
+	if refusesIdempotence(err) {
+		t.admin.Env().Advise("warning: the target does not allow idempotent producers, so a retry may duplicate "+
+			"records: %v", err)
+		return withoutID, nil
+	}
+	return p, err
+}
+
+func (t *topic) initProducer(ctx context.Context) (p producer, err error) {
 	err = t.retry(ctx, func() error {
 		response, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, t.admin)
 		if err != nil {
@@ -72,11 +86,10 @@ func (t *topic) newProducer(ctx context.Context) (p producer, err error) {
 		p = producer{ID: response.ProducerID, Epoch: response.ProducerEpoch}
 		return kerr.ErrorForCode(response.ErrorCode)
 	})
-	if cli.IsUnsupported(err) || errors.Is(err, kerr.UnsupportedVersion) ||
-		errors.Is(err, kerr.ClusterAuthorizationFailed) {
-		t.admin.Env().Advise("warning: the target does not allow idempotent producers, so a retry may duplicate "+
-			"records: %v", err)
-		return withoutID, nil
-	}
 	return p, err
+}
+
+func refusesIdempotence(err error) bool {
+	return cli.IsUnsupported(err) || errors.Is(err, kerr.UnsupportedVersion) ||
+		errors.Is(err, kerr.ClusterAuthorizationFailed)
 }

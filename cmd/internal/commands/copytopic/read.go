@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"tidemark/cmd/internal/client/clusterlog"
 	"tidemark/internal/kafka"
@@ -15,7 +16,17 @@ import (
 // fetchedBatch is a batch as the broker stores it.
 type fetchedBatch struct {
 	record.Header
-	data []byte
+	data     []byte
+	selected []int64 // the ascending offsets of the records to copy, or nil for all
+}
+
+func (b fetchedBatch) eachSelected(visit func(*record.Record) error) error {
+	return eachRecord(b.data, func(r *record.Record) error {
+		if _, found := slices.BinarySearch(b.selected, r.Offset); !found && b.selected != nil {
+			return nil
+		}
+		return visit(r)
+	})
 }
 
 // connectReader must be called after the offsets to read have been looked up. The caller closes the result.

@@ -84,12 +84,8 @@ func (c *copier) mayHaveWritten() bool {
 func (c *copier) advise(failed *partition, err error) {
 	switch {
 	case rejectsRecords(err):
-		configs := "cleanup.policy and the limits on timestamps"
-		if tooLarge(err) {
-			configs = "max.message.bytes, segment.bytes and compression.type"
-		}
-		c.env.Advise("check %s of topic %s, or skip the record with --start-offsets %d=%d", configs, c.as, failed.id,
-			failed.Next+1)
+		c.env.Advise("check %s of topic %s, or skip the record with --start-offsets %d=%d", rejectingConfigs(err), c.as,
+			failed.id, failed.Next+1)
 	case errors.Is(err, kerr.CorruptMessage):
 		c.env.Advise("tidemark log verify shows the corrupt offsets of the source, and --start-offsets skips them")
 	case errors.Is(err, clusterlog.ErrNoRecords) && failed.Sent == nil: // a batch that was sent shows that records remain

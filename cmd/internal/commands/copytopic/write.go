@@ -233,3 +233,11 @@ func tooLarge(err error) bool {
 func rejectsRecords(err error) bool {
 	return tooLarge(err) || errors.Is(err, kerr.InvalidRecord) || errors.Is(err, kerr.InvalidTimestamp)
 }
+
+// rejectingConfigs names the configs that can cause an error for which rejectsRecords is true.
+func rejectingConfigs(err error) string {
+	if tooLarge(err) {
+		return "max.message.bytes, segment.bytes and compression.type"
+	}
+	return "cleanup.policy and the limits on timestamps"
+}

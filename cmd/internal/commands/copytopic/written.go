@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/client/clusterlog"
+	"tidemark/internal/base/parallel"
 	"tidemark/record"
 )
 
@@ -169,6 +170,18 @@ func (r *topicReader) holds(id int32, c checkpoint, existing offsetRange, assume
 		return own, err
 	}
 	return assumed && log.IsCompacted(), nil // a power loss can leave an offset gap too
+}
+
+// eachInTarget visits the partitions that exist in the target, several at once.
+func (w *writer) eachInTarget(ctx context.Context, visit func(*topicReader, *partition) error) error {
+	reader := w.target.newReader(ctx)
+	defer reader.close()
+	return parallel.For(maxParallel, min(len(w.partitions), len(w.target.offsets)), func(i int) error {
+		if err := visit(reader, w.partitions[i]); err != nil {
+			return fmt.Errorf("check the records of %s-%d: %w", w.target.name, i, err)
+		}
+		return nil
+	})
 }
 
 // topicReader reads the offsets of a topic that were looked up before its first use. It connects only if needed,

@@ -72,7 +72,7 @@ var maintenanceCommands = []string{"verify", "repair", "summarize", "index", "ca
 
 // pointCommands are the subcommands that can read a restore point.
 var pointCommands = []string{"ls", "find", "cat", "stats", "txns", "export", "report", "histogram", "top", "diff",
-	"groups"}
+	"groups", "replay"}
 
 // options holds the flags and streams that all subcommands share.
 type options struct {
@@ -124,7 +124,7 @@ func Command(env *cli.Env) *cobra.Command {
 		listCommand, findCommand, catCommand, verifyCommand, repairCommand, statsCommand, txnsCommand,
 		exportCommand, cacheCommand, reportCommand, histogramCommand,
 		topCommand, diffCommand, summarizeCommand, indexCommand,
-		groupsCommand,
+		groupsCommand, replayCommand,
 		undeleteCommand, adoptCommand, asOfCommand, cutCommand, restoreCommand,
 	} {
 		sub := add(o)

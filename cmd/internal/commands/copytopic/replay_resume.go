@@ -1,0 +1,134 @@
+package copytopic
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"tidemark/internal/human"
+	"tidemark/internal/offline/scan"
+)
+
+// resume finds in the target how far earlier runs have got.
+func (r *Replay) resume(ctx context.Context) error {
+	if err := r.target.findOffsets(ctx); err != nil { // these must not be older than the checkpoints
+		return err
+	}
+	if len(r.target.offsets) < len(r.plan.Records) {
+		return fmt.Errorf("%w: topic %s has fewer partitions than in the first run", ErrNotExactlyOnce, r.target.name)
+	}
+	r.startPartitions()
+	if err := r.eachInTarget(ctx, r.locate); err != nil {
+		return err
+	}
+	for _, p := range r.partitions {
+		r.earlier += p.Records
+		r.starts[p.id] = p.Next
+		if r.hasAll(p) {
+			r.starts[p.id] = math.MaxInt64
+			p.Sent = nil
+			p.ahead = 0
+		}
+	}
+	return nil
+}
+
+func (r *Replay) locate(reader *topicReader, p *partition) error {
+	saved, found := r.store.saved[p.id]
+	otherPlan := found && saved.Run != r.store.planID
+	if found && !otherPlan {
+		p.checkpoint = saved
+		p.Sent = slices.Clone(saved.Sent)
+	}
+	if err := r.checkHolds(reader, p); err != nil || r.hasAll(p) && !otherPlan {
+		return err
+	}
+	existing := r.target.offsets[p.id]
+	if _, err := reader.findWritten(p, existing); err != nil {
+		return err
+	}
+	if otherPlan && p.Records > 0 {
+		return fmt.Errorf("%w: it has records of a simultaneous run that had selected other records", ErrNotExactlyOnce)
+	}
+	p.skipSent()
+	if p.Sent == nil {
+		return nil
+	}
+	unknown := offsetRange{p.TargetOffset, existing.end}
+	removed, err := reader.hasRemoved(p.id, unknown, existing)
+	if err == nil && removed {
+		return fmt.Errorf("%w: an interrupted run may have written %s more, and retention or compaction has since "+
+			"removed records among the %v", ErrNotExactlyOnce, human.TerminalStyle.Count(p.Sent.records(), "record"), unknown)
+	}
+	return err
+}
+
+// checkHolds returns an error if the target has lost the last record that it has acknowledged.
+func (r *Replay) checkHolds(reader *topicReader, p *partition) error {
+	holds, err := reader.holds(p.id, p.checkpoint, r.target.offsets[p.id], true)
+	if err == nil && !holds {
+		return fmt.Errorf("%w: %w", ErrNotExactlyOnce, errLost)
+	}
+	return err
+}
+
+// verify notices if the target has lost records during this run, as it can in a power loss.
+func (r *Replay) verify(ctx context.Context) error {
+	if err := r.target.findOffsets(ctx); err != nil {
+		return err
+	}
+	return r.eachInTarget(ctx, r.checkHolds)
+}
+
+// hasRemoved reports whether retention or compaction has removed a whole batch among some offsets.
+func (r *topicReader) hasRemoved(id int32, offsets, existing offsetRange) (bool, error) {
+	if offsets.empty() || offsets.start < existing.start {
+		return !offsets.empty(), nil
+	}
+	log, err := r.open(id, offsets)
+	if err != nil || !log.IsCompacted() {
+		return false, err
+	}
+	next := offsets.start
+	err = eachBatch(log, queryFor(offsets), func(b fetchedBatch) error {
+		if b.BaseOffset <= next {
+			next = b.NextOffset()
+		}
+		return nil
+	})
+	return next < offsets.end, err
+}
+
+// checkNoEarlierRun searches a target without a plan for the producer of this replay. Its records keep their
+// timestamps, so the search needs only that time range.
+func (r *Replay) checkNoEarlierRun(ctx context.Context) error {
+	err := r.eachInTarget(ctx, func(reader *topicReader, p *partition) error {
+		existing, selected := r.target.offsets[p.id], r.remaining.partitions[p.id]
+		if existing.empty() || selected.count == 0 {
+			return nil
+		}
+		log, err := reader.open(p.id, existing)
+		if err != nil {
+			return err
+		}
+		q := queryFor(existing)
+		if selected.earliestMs >= 0 && !r.options.NewTimestamps {
+			q.Earliest, q.Latest = selected.earliestMs, selected.latestMs
+		}
+		return eachBatch(log, q, func(b fetchedBatch) error {
+			if b.ProducerID == r.plan.ProducerID {
+				return scan.ErrStop
+			}
+			return nil
+		})
+	})
+	if !errors.Is(err, scan.ErrStop) {
+		return err
+	}
+	return cmp.Or(r.store.checkOtherRun(ctx), fmt.Errorf("%w: topic %s already has records from a replay of this "+
+		"selection, whose checkpoint has expired, was deleted, or belongs to a command with other arguments",
+		ErrNotExactlyOnce, r.target.name))
+}

@@ -1,0 +1,122 @@
+package copytopic
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"tidemark/internal/base/parallel"
+)
+
+// A round has a window for each target partition. The records of one source can go to all partitions, so a replay
+// writes those together, while it collects the next round.
+type round struct {
+	batches map[int32][]batch
+	spans   map[int32]spans
+	bytes   int
+	stored  arena
+}
+
+func newRound() *round { return &round{batches: map[int32][]batch{}, spans: map[int32]spans{}} }
+
+// add reports whether the round is full.
+func (r *round) add(id int32, b batch) (full bool) {
+	if b.offsets == nil {
+		b.data = r.stored.clone(b.data)
+	}
+	r.batches[id] = append(r.batches[id], b)
+	r.spans[id] = r.spans[id].add(b.span)
+	r.bytes += len(b.data) + 8*len(b.offsets)
+	return r.bytes >= maxWindowBytes || len(r.batches[id]) == maxWindowBatches || len(r.spans[id]) == maxSpans
+}
+
+func (r *Replay) writeRemaining(ctx context.Context, progress func(int64) (func(int64), func())) error {
+	collecting, written := newRound(), make(chan error, 1)
+	written <- nil
+	flush := func() error {
+		if err := <-written; err != nil {
+			written <- err
+			return err
+		}
+		full := collecting
+		collecting = newRound()
+		go func() { written <- r.writeRound(ctx, full) }()
+		return nil
+	}
+	err := r.eachRemaining(progress, func(id int32, b batch) error {
+		if collecting.add(id, b) {
+			return flush()
+		}
+		return nil
+	})
+	if err == nil {
+		err = flush()
+	}
+	return cmp.Or(<-written, err)
+}
+
+// eachRemaining emits the batches that the survey has seen.
+func (r *Replay) eachRemaining(progress func(int64) (func(int64), func()), emit func(int32, batch) error) error {
+	s := &r.remaining
+	if s.spool != nil {
+		add, end := progress(s.total())
+		defer end()
+		return s.spool.each(func(id int32, b batch) error {
+			add(b.records)
+			return emit(id, b)
+		})
+	}
+	return r.selection.Read("replay", s.sources, func(i int, scan BatchScan) error {
+		source := s.sources[i]
+		found, err := r.route(source, scan, emit)
+		if err == nil && found.records != source.Records {
+			return fmt.Errorf("%s has changed during the replay, and has %d of the %d records that were counted",
+				source.Name(), found.records, source.Records)
+		}
+		return err
+	})
+}
+
+// writeRound first saves the checkpoints of all partitions in one request, which leaves none for the writer to save.
+func (r *Replay) writeRound(ctx context.Context, full *round) (err error) {
+	defer full.stored.release()
+	if err := r.store.checkOtherRun(ctx); err != nil {
+		return err
+	}
+	for id, batches := range full.batches {
+		if full.batches[id], err = r.partitions[id].dropWritten(batches); err != nil {
+			return err
+		}
+	}
+	intents := r.checkpoints()
+	for id, batches := range full.batches {
+		if len(batches) > 0 {
+			intent := intents[id]
+			intent.Next, intent.Sent = batches[0].first, spansOf(batches)
+			intents[id] = intent
+		}
+	}
+	if err := r.store.save(ctx, intents); err != nil {
+		return err
+	}
+	ids := slices.Sorted(maps.Keys(full.batches))
+	return parallel.For(maxParallel, len(ids), func(i int) error {
+		p := r.partitions[ids[i]]
+		return r.explain(p, r.write(ctx, p, full.batches[p.id]))
+	})
+}
+
+func (r *Replay) explain(p *partition, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, errLost), errors.Is(err, errMisplaced):
+		err = fmt.Errorf("%w: %w", ErrNotExactlyOnce, err)
+	case rejectsRecords(err):
+		err = fmt.Errorf("%w; check %s of the topic", err, rejectingConfigs(err))
+	}
+	return fmt.Errorf("write %s to %s: %w", r.plan.describe(p.Next), r.target.partition(p.id), err)
+}
