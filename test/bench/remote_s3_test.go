@@ -67,8 +67,8 @@ func (s *session) remoteCatalog(string) string {
 }
 
 func (s *session) findInBucket(server *s3test.Server, offset int64) {
-	out := s.runTidemark("log", "find", "--json", "--config", server.ConfigFile(s.b), "--time",
-		fmt.Sprint(base+offset*minute-1), bucketAddress)
+	out := s.runTidemark("log", "find", "--json", "--fail-if-partial=false", "--config", server.ConfigFile(s.b),
+		"--time", fmt.Sprint(base+offset*minute-1), bucketAddress)
 	var found struct{ Record struct{ Offset int64 } }
 	if err := json.Unmarshal([]byte(out), &found); err != nil || found.Record.Offset != offset {
 		s.b.Fatalf("log find: want offset %d, got %s", offset, out)

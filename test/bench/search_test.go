@@ -256,7 +256,8 @@ func (t *searchTable) onBroker(a *asker) searchCost {
 }
 
 func (t *searchTable) onBucket(server *s3test.Server) (c searchCost) {
-	downloaded := during(server, func() { c = t.run(t.logCat("--config", server.ConfigFile(t.b), bucketAddress)) })
+	search := t.logCat("--fail-if-partial=false", "--config", server.ConfigFile(t.b), bucketAddress)
+	downloaded := during(server, func() { c = t.run(search) })
 	c.readBytes, c.transferred = downloaded.bytes, downloaded.bytes
 	return c
 }

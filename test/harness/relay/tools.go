@@ -19,7 +19,8 @@ func (rl *Relay) offlineTools() {
 	}
 	ends := make(map[string][2]int64)
 	for _, command := range []string{"ls --scan", "find --time max", "cat --limit 1", "stats", "txns", "cache"} {
-		args := append(append([]string{"log"}, strings.Fields(command)...), "--json")
+		// A node can have open transactions, and remote segments that are not configured here.
+		args := append(append([]string{"log"}, strings.Fields(command)...), "--json", "--fail-if-partial=false")
 		r := proc.Run(rl.T, "", proc.Tidemark(rl.T), append(args, rl.Node.Dirs()...)...)
 		if r.Exit != 0 || strings.Contains(r.Stderr, "corrupt") {
 			rl.T.Errorf("tidemark log %s: exit status %d\n%s", command, r.Exit, r.Stderr)

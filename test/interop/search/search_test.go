@@ -124,7 +124,11 @@ func fill(t *testing.T, kafka *node.Node, admin *kadm.Client) {
 // runLog runs "tidemark log" on both topics, and returns its JSON objects without the fields that name the source.
 func runLog(t *testing.T, command string, args ...string) (objects []string) {
 	t.Helper()
-	args = append(strings.Fields("log "+command+" --json --zone UTC --topic orders,payments"), args...)
+	if !strings.HasPrefix(command, "find") && !strings.Contains(command, "--isolation") {
+		command += " --isolation read_uncommitted"
+	}
+	const mayBePartial = " --fail-if-partial=false" // a transaction is open
+	args = append(strings.Fields("log "+command+mayBePartial+" --json --zone UTC --topic orders,payments"), args...)
 	r := proc.Run(t, "", proc.Tidemark(t), args...)
 	if r.Exit != 0 {
 		t.Fatalf("%v: %+v", args, r)

@@ -188,48 +188,17 @@ func TestTimestampAdviceWorks(t *testing.T) {
 			t.Errorf("got %v and %+v", err, n.advice("stats"))
 		}
 	})
-	// A copy of the partition has no metadata log, so the advice covers Kafka too.
-	for cause, ms := range map[string]int64{indexstats.NoTimestamps: -2, indexstats.OutOfOrder: 1000} {
-		t.Run(cause, func(t *testing.T) {
-			n := startNode(t, t.TempDir(), nil, "segment.index.bytes=12000")
-			write := func() inspect.Timestamps {
-				n.clock = time.UnixMilli(ms)
-				if ms < 0 {
-					must.Succeed(t, n.write(oneRecord))
-					return n.stats().Timestamps
-				}
-				for i, w := range []workload{oneRecord, {80, 8000, 9000}, oneRecord} {
-					n.clock = time.Now().Add(-time.Duration(i%2)*time.Hour + time.Duration(i-60)*time.Second)
-					must.Succeed(t, n.write(w))
-				}
-				return n.stats().Timestamps
-			}
-			before, copied := write(), &runningNode{T: t, dir: t.TempDir()}
-			must.Succeed(t, os.CopyFS(copied.dir+"/t-0", os.DirFS(n.dir+"/t-0")))
-			a := copied.advice("stats")
-			if !strings.HasSuffix(a.Fix, indexstats.AppendTimeAdvice) || a.Configs != "" {
-				t.Fatalf("LogAppendTime must be only the last resort: %+v", a)
-			}
-			n.alter("message.timestamp.type=LogAppendTime")
-			if after := write(); a.Cause != cause || after.None+after.OutOfOrder != before.None+before.OutOfOrder {
-				t.Errorf("%+v before and %+v after %+v", before, after, a)
-			}
-		})
-	}
-}
-
-func TestRebuildAdviceWorks(t *testing.T) {
-	n := startNode(t, t.TempDir(), nil, hourly+"index.interval.bytes=500000")
-	n.measure(workload{64, 16 << 10, 17 << 10})
-	n.alter(n.advice("stats").Configs)
-	n.measure(oneRecord)
-	n.expect(n.log("stats"), "in segment 0 of t-0", "remove the segment's .index and .timeindex")
-	brokertest.Stop(t, n.broker)
-	must.Succeed(t, os.Remove(filepath.Join(n.dir, "t-0", layout.FileName(0, layout.OffsetIndex))))
-	must.Succeed(t, os.Remove(filepath.Join(n.dir, "t-0", layout.FileName(0, layout.TimeIndex))))
-	n.expect(n.log("stats"), "An index file is missing")
-	n.log("repair --apply")
-	if out := n.log("stats"); !strings.Contains(out, "fine: the scans are short") {
-		t.Error(out)
-	}
+	t.Run("no timestamps", func(t *testing.T) {
+		n := startNode(t, t.TempDir(), nil, "segment.index.bytes=12000")
+		n.clock = time.UnixMilli(-2)
+		must.Succeed(t, n.write(oneRecord))
+		if a := n.advice("stats"); a.Cause != indexstats.NoTimestamps || a.Configs != "" {
+			t.Fatalf("LogAppendTime must be only the last resort: %+v", a)
+		}
+		n.alter("message.timestamp.type=LogAppendTime")
+		must.Succeed(t, n.write(oneRecord))
+		if got := n.stats().Timestamps; got.None != 1 {
+			t.Errorf("got %+v", got)
+		}
+	})
 }

@@ -148,10 +148,16 @@ func (o *options) find(args []string, q inspect.Query, explain bool) error {
 // printLookups prints the result of each partition, and then the earliest match.
 func (o *options) printLookups(in input, q inspect.Query, find func(target.Target) (*inspect.FindResult, error)) error {
 	var first *inspect.FindResult
+	// The newest records of a partition cannot change a lookup that has found the first record at an offset or time.
+	newest := o.omitted.take(target.NotUploaded)
+	findsFirst := !q.Nearest && !q.Max && q.Edge != inspect.Latest
 	err := o.eachPartition(in.targets, func(t target.Target) error {
 		f, err := find(t)
 		if err != nil {
 			return err
+		}
+		if !findsFirst || f.Record == nil {
+			o.omit(newest[t.Dir]...)
 		}
 		if !q.Nearest {
 			o.warnOfFuture(f)

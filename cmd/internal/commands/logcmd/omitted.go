@@ -38,6 +38,18 @@ func (s *omissions) failing() []target.Omission {
 	})
 }
 
+// take removes the queued omissions with a reason, and returns them by directory.
+func (s *omissions) take(reason target.OmissionReason) map[string][]target.Omission {
+	taken := map[string][]target.Omission{}
+	s.queued = slices.DeleteFunc(s.queued, func(x target.Omission) bool {
+		if x.Reason == reason {
+			taken[x.Dir] = append(taken[x.Dir], x)
+		}
+		return x.Reason == reason
+	})
+	return taken
+}
+
 // forget drops the queued omissions of a directory that is not read.
 func (s *omissions) forget(dir string) {
 	s.queued = slices.DeleteFunc(s.queued, func(x target.Omission) bool { return x.Dir == dir })

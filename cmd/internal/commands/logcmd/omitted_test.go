@@ -133,6 +133,8 @@ func TestOffsetsOfTheOtherTierAreOmitted(t *testing.T) {
 	must.Succeed(t, catalog.Write(t.Context(), store, catalog.Catalog{Partition: p.ID, LeaderEpoch: p.LeaderEpoch,
 		Epochs: p.Epochs, Segments: p.Segments, Partitions: 4}))
 	expectOmitted(t, "not-uploaded", fmt.Sprintf("from offset %d on", p.EndOffset), "cat"+config, g.Root)
+	expectComplete(t, "find --partition 0 --time 0"+config, g.Root)
+	expectOmitted(t, "not-uploaded", "are not in the bucket", "find --partition 0 --time 2099-01-01"+config, g.Root)
 	expectOmitted(t, "not-in-bucket", "1 of 4 partitions; 1-3 are not in the bucket", "cat"+config, g.Root)
 	expectComplete(t, fmt.Sprint("cat --isolation read_uncommitted --partition 0 --to ", p.EndOffset, config), g.Root)
 }
