@@ -16,7 +16,6 @@ import (
 
 	"tidemark/internal/human"
 	"tidemark/internal/offline/indexstats"
-	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/must"
@@ -201,4 +200,20 @@ func TestTimestampAdviceWorks(t *testing.T) {
 			t.Errorf("got %+v", got)
 		}
 	})
+}
+
+func TestRebuildAdviceWorks(t *testing.T) {
+	n := startNode(t, t.TempDir(), nil, hourly+"index.interval.bytes=500000")
+	n.measure(workload{64, 16 << 10, 17 << 10})
+	n.alter(n.advice("stats").Configs)
+	n.measure(oneRecord)
+	n.expect(n.log("stats"), "in segment 0 of t-0", "remove the segment's .index and .timeindex")
+	brokertest.Stop(t, n.broker)
+	must.Succeed(t, os.Remove(filepath.Join(n.dir, "t-0", layout.FileName(0, layout.OffsetIndex))))
+	must.Succeed(t, os.Remove(filepath.Join(n.dir, "t-0", layout.FileName(0, layout.TimeIndex))))
+	n.expect(n.log("stats"), "An index file is missing")
+	n.log("repair --apply")
+	if out := n.log("stats"); !strings.Contains(out, "fine: the scans are short") {
+		t.Error(out)
+	}
 }
