@@ -44,8 +44,8 @@ type ViewPartition struct {
 	files func() (viewFiles, error) // nil if the copy is shown as it is
 }
 
-// View shows the partitions as a restore of a point would create them. For point 0, it shows all records in the latest
-// copy of each partition, including those of deleted topics.
+// View shows the partitions as a restore of a point would create them. For point 0, it shows the latest copy of each
+// partition, including those of deleted topics, from the log start offset of its oldest point.
 func (d Dir) View(point int) (*View, error) {
 	at, err := d.locator()
 	if err != nil {
@@ -66,7 +66,9 @@ func (d Dir) View(point int) (*View, error) {
 	if point == 0 {
 		v.addOtherCopies(at)
 		v.hideHeldSegments(at)
-	} else {
+		starts = v.oldestStarts(at)
+	}
+	if point != 0 || len(starts) > 0 {
 		v.files.add(checkpoint.CleanShutdownFile, nil) // without it, readers would doubt the log start offsets
 		err = v.files.write(checkpoint.LogStartOffsetFile, func(fsys vfs.FS, name string) error {
 			return checkpoint.WriteOffsets(fsys, name, starts)
@@ -161,6 +163,35 @@ func (v *View) hideHeldSegments(at *locator) {
 			p.HasOthers = true
 		}
 	}
+}
+
+// oldestStarts returns the log start offsets above 0 that the copies have in their oldest points. A segment can still
+// hold earlier records, which were deleted before any remaining point.
+func (v *View) oldestStarts(at *locator) checkpoint.Offsets {
+	unknown, starts := map[string]*ViewPartition{}, checkpoint.Offsets{}
+	for _, p := range v.byName {
+		if !p.InPoint || p.log.Start > 0 { // a log start offset never decreases
+			unknown[p.Dir] = p
+		}
+	}
+	numbers, _ := at.Points() // pointToView has checked the error
+	for i := 0; i < len(numbers) && len(unknown) > 0; i++ {
+		point, err := at.Read(numbers[i])
+		if err != nil {
+			continue
+		}
+		for _, l := range at.logs(point) {
+			p := unknown[l.Dir]
+			if p == nil || l.Files.Next < p.from { // the view hides the segments of that point
+				continue
+			}
+			delete(unknown, l.Dir)
+			if l.Start > 0 {
+				starts[p.Name] = l.Start
+			}
+		}
+	}
+	return starts
 }
 
 // Partition returns the partition that the view shows in a directory, or nil.

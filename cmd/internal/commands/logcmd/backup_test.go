@@ -94,7 +94,7 @@ func TestLogToolsReadABackupAfterExpiry(t *testing.T) {
 	must.Succeed(t, err)
 	must.Succeed(t, w.Close())
 	expectOnBackup(t, "log verify", dir, 0, "OK: 3 partitions, 22 records")
-	expectOnBackup(t, "log find --time earliest --topic a", dir, 0, "offset 20")
+	expectOnBackup(t, "log find --time earliest --topic a", dir, 0, "offset 23")
 	expectOnBackup(t, "log find --time earliest --topic a --bootstrap-server",
-		brokertest.StartReadOnly(t, dir).Addresses()[0], 0, "offset 20")
+		brokertest.StartReadOnly(t, dir).Addresses()[0], 0, "offset 23")
 }

@@ -122,6 +122,15 @@ func TestLogToolsReadARestorePoint(t *testing.T) {
 	expectOnBackup(t, "log ls --fail-if-partial", d.Path, 1, "is missing")
 }
 
+func TestBackupStartsAtItsOldestPoint(t *testing.T) {
+	d := backUpOrders(t, 500)
+	must.Succeed(t, os.Remove(must.Value(filepath.Glob(d.Path + "/points/*"))[0]))
+	const first = "log cat --topic orders --isolation read_uncommitted --limit 1 --json "
+	expectOnBackup(t, first, d.Path, 0, `"offset":7,`)
+	expectOnBackup(t, first, d.Path+"/orders-0", 0, `"offset":7,`)
+	expectOnBackup(t, first+"--bootstrap-server", serveBackup(t, d, 0), 0, `"offset":7,`)
+}
+
 func TestLogToolsFindDeletedTopicsInABackup(t *testing.T) {
 	dir := copyOfStoredBackup(t)
 	w := must.Value(backup.Dir{FS: vfs.OS(), Path: dir}.OpenWriter("cluster", time.Now))
@@ -130,7 +139,7 @@ func TestLogToolsFindDeletedTopicsInABackup(t *testing.T) {
 	formerB, formerC := fmt.Sprint("b-", kafka.UUID{'b'}), fmt.Sprint("c-", kafka.UUID{'c'})
 	for flags, want := range map[string][2]string{
 		"--topic b":           {"BBBB", "including b, which the last restore point does not have"},
-		"--topic " + formerB:  {"bbbbbb"},
+		"--topic " + formerB:  {"bbbbb"},
 		"--topic b --point 1": {"bbbbb"},
 		"--topic c":           {"", "it is shown as " + formerC},
 		"--topic c --point 2": {"cc"},
