@@ -1,6 +1,7 @@
 package targetconfig
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -53,6 +54,14 @@ func (all Changes) ApplyTo(configs map[string]string) {
 	for _, c := range all {
 		configs[c.Key] = c.New
 	}
+}
+
+// With adds later changes, which replace any of the same config.
+func (all Changes) With(later Changes) Changes {
+	replaced := func(c Change) bool {
+		return slices.ContainsFunc(later, func(other Change) bool { return other.Key == c.Key })
+	}
+	return append(slices.DeleteFunc(slices.Clone(all), replaced), later...)
 }
 
 // Harms describes what happens without the changes.

@@ -26,14 +26,15 @@ func (f *Fixture) KeepOldRecords() {
 
 	f.Create("copied", 2, "message.timestamp.type=LogAppendTime")
 	copyTopic := "copy-topic --topic archive --as copied --from " + f.Address + " --bootstrap-server " + f.Address
-	refusal := f.run(1, copyTopic)
+	f.runFixOf(copyTopic, 1)
 	f.ExpectRecords(f.Read("copied"), nil)
-	f.run(0, regexp.MustCompile(`to fix that, run: tidemark (.*)`).FindStringSubmatch(refusal)[1])
 	f.ExpectConfigs("copied", "retention.ms=-1", "message.timestamp.type=CreateTime")
 	f.run(0, copyTopic)
 
 	f.Create("restored", 2, "retention.ms=604800000")
-	f.Restore(0, "--topic archive --as restored --apply")
+	const restore = "--topic archive --as restored --apply"
+	f.runFixOf("backup restore "+restore+" --bootstrap-server "+f.Address+" "+f.Dir, 2)
+	f.Restore(0, restore)
 
 	// Two checks must have deleted records, because the first may have begun before the copy.
 	for _, name := range []string{"expired1", "expired2"} {
@@ -45,6 +46,12 @@ func (f *Fixture) KeepOldRecords() {
 	}
 	f.ExpectRecords(f.Read("copied"), want)
 	f.ExpectRecords(f.Read("restored"), want)
+}
+
+// runFixOf runs a command that must refuse its target, and then the fix that it prints.
+func (f *Fixture) runFixOf(command string, status int) {
+	f.T.Helper()
+	f.run(0, regexp.MustCompile(`to fix that, run: tidemark (.*)`).FindStringSubmatch(f.run(status, command))[1])
 }
 
 func (f *Fixture) run(status int, command string) string {

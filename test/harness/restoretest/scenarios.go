@@ -99,7 +99,7 @@ func (f *Fixture) FillStrictTopic() []*kgo.Record {
 	return f.Read("strict")
 }
 
-// RestoreStrictTopic restores into an empty topic, as a consumer would have created it.
+// RestoreStrictTopic plans a restore into an empty topic, as a consumer would have created it, and then replaces that.
 func (f *Fixture) RestoreStrictTopic() {
 	want := f.FillStrictTopic()
 	f.Commit("audit", "strict", 1, 9)
@@ -111,8 +111,10 @@ func (f *Fixture) RestoreStrictTopic() {
 	f.Create("strict", 1)
 	f.Commit("audit", "strict", 0)
 	f.BackUp()
-	f.Restore(1, "--topic strict", "would: add 1 partition", "before the copy", "after the copy")
-	f.Restore(0, "--topic strict --apply", "was created again", "offset 9 of strict-1, which ends at 1")
+	f.Restore(1, "--topic strict", "was created again", "would: add 1 partition", "lacks cleanup.policy=compact,")
+	f.Delete("strict")
+	f.Restore(1, "--topic strict", "before the copy", "after the copy")
+	f.Restore(0, "--topic strict --apply", "offset 9 of strict-1, which ends at 1")
 	f.ExpectRecords(f.Read("strict"), want)
 	f.ExpectConfigs("strict", append(StrictConfigs, "retention.ms=604800000")...)
 	f.ExpectOffsets("audit", "strict", 1, 1)

@@ -1,6 +1,7 @@
 package topicrestore_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -84,4 +85,34 @@ func TestTargetWithMorePartitionsIsReported(t *testing.T) {
 	f.Create("orders", 2)
 	f.addPoint(backup.Point{}, savedOrders(0))
 	f.Restore(1, restore, "left: topic orders exists with 2 partitions instead of 1", "done: copy 1 record")
+}
+
+func TestExistingTopicKeepsItsConfigs(t *testing.T) {
+	f := newFixture(t)
+	topic := savedOrders(100 * time.Hour)
+	topic.configs = map[string]string{"segment.ms": "7000000"}
+	f.addPoint(backup.Point{}, topic)
+	for i, c := range []struct{ config, harm, fix string }{
+		{"retention.ms=3600000", "would delete records", "retention.ms=-1"},
+		{"message.timestamp.type=LogAppendTime", "would replace the timestamps", "message.timestamp.type=CreateTime"},
+		{"message.timestamp.before.max.ms=1000", "would reject timestamps", "message.timestamp.before.max.ms=999999999999"},
+	} {
+		name := fmt.Sprint("existing", i)
+		f.Create(name, 1, c.config)
+		f.Restore(2, restore+"--as "+name, c.harm, "--add-config segment.ms=7000000,")
+		f.ExpectConfigs(name, c.config)
+		f.ExpectRecords(f.Read(name), nil)
+		f.Restore(1, restore+"--as "+name+" --set "+c.fix, "done: copy 1 record", "lacks segment.ms=7000000")
+		f.ExpectConfigs(name, c.fix, "segment.ms=604800000")
+	}
+}
+
+// A run that is killed right after it has created the topic leaves no state.
+func TestTopicAsTheRestoreCreatesItGetsTemporaryConfigs(t *testing.T) {
+	f := newFixture(t)
+	topic := savedOrders(0)
+	topic.configs = map[string]string{"message.timestamp.type": "LogAppendTime"}
+	f.addPoint(backup.Point{}, topic)
+	f.Create("orders", 1, "message.timestamp.type=LogAppendTime")
+	f.Restore(0, restore, "before the copy", "after the copy")
 }

@@ -16,6 +16,8 @@ type state struct {
 	Time string `json:"time,omitempty"` // the text of --time
 	// Revert has the final values of the configs that are changed for the copy. Nil stands for the broker's default.
 	Revert map[string]*string `json:"revert,omitempty"`
+	// ForeignTopic means that someone else has created the topic, so it keeps its configs.
+	ForeignTopic bool `json:"foreignTopic,omitempty"`
 	// Copied means that the topic has its records and its final configs.
 	Copied bool `json:"copied,omitempty"`
 	// Groups has a bit for each group whose offsets are restored; see group.index. Names might not fit in a checkpoint.

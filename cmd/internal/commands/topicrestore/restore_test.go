@@ -252,7 +252,7 @@ func TestPlanCountsWhatGroupsReadAgain(t *testing.T) {
 	f.Restore(1, "--topic orders --without-groups", `group "billing" is not restored`,
 		"read 20 records again with auto.offset.reset=earliest, or skip 10 records with latest")
 
-	f.Create("orders", 1)
+	f.Create("orders", 1, "retention.ms=-1")
 	f.Produce("orders", &kgo.Record{}, &kgo.Record{}, &kgo.Record{})
 	f.Commit("billing", "orders", 2)
 	f.Commit("new", "orders", 3)

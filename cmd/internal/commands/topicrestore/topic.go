@@ -40,7 +40,7 @@ func (r *topicRestore) prepareTopic() (*configPlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.planConfigs(current, wanted, r.target.Replicas())
+	return r.planExisting(current, wanted)
 }
 
 // createTopic first only validates the request, to find the configs and the highest replication factor, up to the saved
@@ -111,7 +111,18 @@ func (r *topicRestore) extendTopic(wanted map[string]string) (*configPlan, error
 	if err != nil {
 		return nil, err
 	}
-	err = r.dropRejected(wanted, func(configs map[string]*string) error {
+	if r.target.State() == nil {
+		own, err := r.mayHaveCreated(current, wanted)
+		if err != nil {
+			return nil, err
+		}
+		r.state.ForeignTopic = !own
+	}
+	changed := wanted
+	if r.state.ForeignTopic {
+		changed = r.Configs
+	}
+	err = r.dropRejected(changed, func(configs map[string]*string) error {
 		maps.DeleteFunc(configs, func(key string, value *string) bool { return current[key] == configValue{*value, true} })
 		return r.alterConfigs(configs, true)
 	})
@@ -119,7 +130,7 @@ func (r *topicRestore) extendTopic(wanted map[string]string) (*configPlan, error
 		return nil, fmt.Errorf("cannot change the configs of topic %s: %w", r.As, err)
 	}
 	existing := r.target.Partitions()
-	plan, err := r.planConfigs(current, wanted, r.target.Replicas())
+	plan, err := r.planExisting(current, wanted)
 	if err != nil {
 		return nil, err
 	}
