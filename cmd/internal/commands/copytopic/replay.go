@@ -208,10 +208,14 @@ func (r *Replay) Write(ctx context.Context, partial string, progress func(record
 			return err
 		}
 	}
-	if err := r.store.claim(ctx, r.plan, r.checkpoints()); err != nil || r.remaining.total() == 0 {
+	err := r.store.claim(ctx, r.plan, r.checkpoints())
+	if errors.Is(err, ErrOtherRun) && r.remaining.total() == 0 {
+		return nil
+	}
+	if err != nil || r.remaining.total() == 0 {
 		return err
 	}
-	err := r.writeRemaining(ctx, progress)
+	err = r.writeRemaining(ctx, progress)
 	if err == nil {
 		err = r.verify(ctx)
 	}

@@ -55,10 +55,7 @@ func (r *Replay) planNewTopic() {
 	r.newConfigs = later.ToKeep(records)
 	t.Configs = maps.Clone(t.Configs)
 	r.newConfigs.ApplyTo(t.Configs)
-	for _, c := range t.ToAccept(records) {
-		r.newConfigs = slices.DeleteFunc(r.newConfigs, func(old targetconfig.Change) bool { return old.Key == c.Key })
-		r.newConfigs = append(r.newConfigs, c)
-	}
+	r.newConfigs = r.newConfigs.With(t.ToAccept(records))
 }
 
 type createTopics func(context.Context, int32, int16, map[string]*string, ...string) (kadm.CreateTopicResponses, error)

@@ -35,7 +35,7 @@ A partial selection is not written, unless you pass --fail-if-partial=false.
 
 With --json, it prints an object of type "source" per partition, and one of type "replay".`
 
-const replayExample = `  tidemark log replay --bootstrap-server kafka1:9092 --topic orders --from "2h ago" --header v=2 --invert --as good
+const replayExample = `  tidemark log replay --bootstrap-server kafka1:9092 --topic orders --from "2h ago" --as recent
   tidemark log replay --bootstrap-server kafka1:9092 --topic orders-dlq --as orders --apply
   tidemark log replay /backup --topic orders --from yesterday --target-server staging:9092 --as orders`
 
@@ -73,7 +73,10 @@ func replayCommand(o *options) *cobra.Command {
 	o.addSelectionFlags(c, &flags.selectionFlags)
 	cmdflags.NoFiles(c, "as", "target-server", "again", "timeout")
 	c.Args = func(c *cobra.Command, args []string) error {
-		if len(args) > 0 && o.readsCluster() {
+		switch {
+		case len(args) > 0 && o.readsCluster() && flags.Again == secondReplay:
+			return fmt.Errorf("%w; to name the replay, pass --again=%s", o.checkSource(c, args), shell.Quote(args[0]))
+		case len(args) > 0 && o.readsCluster():
 			return fmt.Errorf("%w; to replay from that path into a cluster, pass --target-server instead",
 				o.checkSource(c, args))
 		}

@@ -14,7 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/kafka"
 	"tidemark/test/harness/must"
+	"tidemark/test/harness/tiertest"
 	"tidemark/tidemarktest"
 )
 
@@ -157,6 +159,34 @@ func TestReplayAfterRecordsWereDeleted(t *testing.T) {
 	s.expectRecords("late", slices.Concat(want[:60], want[590:])...)
 }
 
+// Other clients overwrite the keys that an interrupted run has written, and compaction removes its batches.
+func TestReplayAfterCompactionOfTheTarget(t *testing.T) {
+	t.Parallel()
+	n := searchNode{t, t.TempDir()}
+	start := func() *replayScene {
+		b := n.start()
+		s := replaySceneAt(t, b.Addr())
+		s.broker = b
+		return s
+	}
+	s := start()
+	s.now = searchClock().AddDate(0, 0, -7) // otherwise the cleaner keeps the header of the producer's last batch
+	want := s.fillLarge("a", 1)
+	s.create("b", 1, "cleanup.policy=compact")
+	const flags = "--topic a --as b --apply"
+	s.interrupt(flags)
+	for _, r := range want[:60] {
+		s.produce(&kgo.Record{Topic: "b", Key: r.Key, Value: []byte("newer"), Timestamp: s.now})
+	}
+	s.expect(flags, 2, "pass --overwrite")
+	must.Succeed(t, s.broker.Close())
+	l := n.openLog(kafka.TopicPartition{Topic: "b"}, 1<<20)
+	l.rollAndIndex()
+	l.compact()
+	must.Succeed(t, l.log.Close())
+	start().expect(flags+" --overwrite", 2, "compaction has since removed")
+}
+
 func TestReplayChecksTheConfigsOfTheTarget(t *testing.T) {
 	t.Parallel()
 	s := newReplayScene(t)
@@ -232,6 +262,28 @@ func TestReplayFromFilesAndBackupsToAnotherCluster(t *testing.T) {
 	s.expect(n.dir+" --topic a --as a"+target, 2, "belongs to a command with other arguments")
 	s.expect(backup+"/a-1 --from 3 --as c"+target, 0, "with 3 partitions")
 	s.expectRecords("c", slices.Concat(want[23:40], want[80:])...)
+
+	tp := kafka.TopicPartition{Topic: "a", Partition: 2}
+	l := n.openLog(tp, 1<<20)
+	l.rollAndIndex()
+	must.Succeed(t, l.log.Close())
+	args := strings.Fields(n.upload(tiertest.Plain, tp))
+	s.expect(args[2]+" --config "+args[1]+" --topic a --partition 2 --as d"+target+mayBePartial, 0)
+	s.expectRecords("d", want[40:60]...)
+}
+
+func TestReplayOfATimeRangeReadsTheSourceOnce(t *testing.T) {
+	s := newReplayScene(t)
+	want := s.fillLarge("a", 1)
+	for dir, reads := range map[string]int{t.TempDir(): 1, "/dev/null": 2} {
+		t.Setenv("TMPDIR", dir)
+		target := fmt.Sprint("b", reads)
+		output, status := s.replay("--topic a --from 2h_ago --explain --json --apply --as " + target)
+		if status != 0 || strings.Count(output, `"type":"explain"`) != reads {
+			t.Errorf("want %d reads, got status %d and\n%s", reads, status, output)
+		}
+		s.expectRecords(target, want...)
+	}
 }
 
 // The plan does not fit into the metadata of one offset.
