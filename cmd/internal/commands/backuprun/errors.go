@@ -23,12 +23,16 @@ const permissions = "Read and DescribeConfigs on the topics, including Kafka's i
 	"Describe and DescribeConfigs on the cluster, and DescribeConfigs on groups"
 
 // clusterError makes a failure of the cluster temporary, because the next pass starts afresh. The exceptions are a
-// missing permission and wrong credentials.
+// missing permission, wrong credentials, and a request that the broker will never accept.
 func clusterError(err error) error {
 	switch {
 	case errors.Is(err, kerr.TopicAuthorizationFailed), errors.Is(err, kerr.ClusterAuthorizationFailed),
 		errors.Is(err, kerr.GroupAuthorizationFailed):
 		return fmt.Errorf("%w (a backup needs %s)", err, permissions)
+	case errors.Is(err, kerr.InvalidRequest), errors.Is(err, kerr.PolicyViolation),
+		errors.Is(err, kerr.InvalidTopicException), errors.Is(err, kerr.UnsupportedCompressionType),
+		errors.Is(err, kerr.UnsupportedForMessageFormat):
+		return err
 	case err == nil, cli.AuthFailure(err) != nil: // cli.Admin has marked a refused login that is temporary
 		return err
 	}

@@ -39,12 +39,12 @@ func (f *fixture) omits(want ...string) Result {
 	return r
 }
 
-// failLookups uses an error that a pass does not retry.
+// failLookups uses an error that only the next pass retries.
 func (f *fixture) failLookups(topics ...string) (stop func()) {
 	return edit(f, kmsg.ListOffsets, func(r *kmsg.ListOffsetsResponse) {
 		for _, topic := range r.Topics {
 			if slices.Contains(topics, topic.Topic) {
-				topic.Partitions[0].ErrorCode = kerr.InvalidRequest.Code
+				topic.Partitions[0].ErrorCode = kerr.OperationNotAttempted.Code
 			}
 		}
 	})
