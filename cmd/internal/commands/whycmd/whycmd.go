@@ -27,6 +27,7 @@ of that group or topic, and then the causes that affect it, including cluster-wi
 
 By default, it queries the admin port of any running node, which reports on the entire
 cluster. If that port uses TLS, the CA comes from the ssl.* settings of --command-config.
+TIDEMARK_ADMIN_TOKEN_FILE applies only to localhost and the hosts in that file.
 
 With --bootstrap-server, it connects to Kafka or Tidemark as a client does: DNS, TCP, TLS,
 SASL, metadata, and then every advertised address. It reports the first step that fails and
