@@ -3,7 +3,9 @@ package commitlog
 import (
 	"context"
 	"io/fs"
+	"path/filepath"
 	"slices"
+	"syscall"
 
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/segment"
@@ -30,6 +32,10 @@ func (r *Reader) list() (*dirListing, error) {
 	found := &dirListing{present: make(map[int64]segment.PresentFiles)}
 	err := vfs.EachEntry(r.o.FS, r.Dir(), func(e fs.DirEntry) error {
 		if e.IsDir() {
+			// A broker ignores it, as Kafka does. A tool would report the other segments as the whole log.
+			if _, kind, _ := layout.ParseFile(e.Name()); kind == layout.Log && r.offline {
+				return &fs.PathError{Op: "open", Path: filepath.Join(r.Dir(), e.Name()), Err: syscall.EISDIR}
+			}
 			return nil
 		}
 		if base, kind, ok := layout.ParseOwnFile(e.Name()); ok {
