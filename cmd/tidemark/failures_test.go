@@ -169,6 +169,8 @@ var changes = []change{
 
 	{"backup create CLUSTER --without-credentials DIR/backup", nil, by(withFile("backup")).saying(notDirectory),
 		by(denyingReadsOfB).saying("(?i)authoriz|permission")},
+	{"backup create CLUSTER --without-credentials --timeout 1h DIR/backup", nil, by(refusing(kmsg.Fetch, 0)),
+		by(refusing(kmsg.ListOffsets, 1))},
 	{"backup restore --apply DIR/backup DIR/out", []sceneStep{backedUp}, by(withFile("out")).saying(notDirectory),
 		by(corrupting("backup/copies/*/b-0/*.log")).saying(corruption)},
 	{"backup restore CLUSTER --apply --topic a --as c DIR/backup", []sceneStep{backedUp},
@@ -182,6 +184,8 @@ var changes = []change{
 	{"log as-of --apply 2099-01-01T00:00Z DIR/node DIR/out", []sceneStep{stopped},
 		by(withFile("out")).saying(notDirectory),
 		by(blocking("node/b-0/leader-epoch-checkpoint")).saying(isDirectory)},
+	{"log as-of --apply 2099-01-01T00:00Z DIR/node DIR/out --topic a,b", []sceneStep{stopped},
+		by(corrupting("node/b-0/*.log")).saying(corruption), with("--topic c").saying("matches --topic c")},
 	{"log cut --apply --key k DIR/node", nil, by().saying("running|in use|locked"),
 		by(stopped, corrupting("node/b-0/*.log")).saying(corruption)},
 	{"log export --topic * -o DIR/out DIR/node", []sceneStep{stopped}, by(withFile("out")).saying(notDirectory),
@@ -201,6 +205,10 @@ var changes = []change{
 		failure{exempt: "it shares its report of what is left with log as-of"}},
 	{"log summarize --apply DIR/node", []sceneStep{withLargeSegments, stopped},
 		by(blocking("node/?-0/*0.summary")).saying(isDirectory), by(blocking("node/b-0/*0.summary")).saying(isDirectory)},
+	{"log summarize --apply DIR/node --topic a,b", []sceneStep{stopped},
+		by(blocking("node/?-0/*.log")).saying(isDirectory), by(blocking("node/b-0/*.log")).saying(isDirectory)},
+	{"log undelete --apply DIR/node", []sceneStep{after("kafka-topics CLUSTER --delete --topic a"), stopped},
+		with("--topic b").saying("no deleted topic"), with("--topic a --topic b").saying("matches --topic b")},
 	{"log undelete --apply DIR/node --topic a", []sceneStep{after("kafka-topics CLUSTER --delete --topic a|b")},
 		by().saying("running|in use|locked"), with("--topic b", stopped, corrupting("node/b-0.*/*.log")).saying(corruption)},
 

@@ -30,6 +30,8 @@ type AsOfOptions struct {
 	// Wanted selects topics; nil selects all. A topic whose name begins with "__", as those of Kafka's internal topics
 	// do, is always copied, even if a user created it. The exception is __remote_log_metadata, which is never copied.
 	Wanted func(topic string) bool
+	// Patterns are the values of --topic. Each is expected to match a topic.
+	Patterns []string
 	// CurrentTopics uses the newest metadata instead of the metadata as of TimeMs.
 	CurrentTopics bool
 	// KeepLate ends each log after its last batch up to the target time, instead of before its first later one.
@@ -230,12 +232,16 @@ func (r *asOfRun) checkSelection() error {
 	if r.Wanted == nil {
 		return nil
 	}
-	for _, c := range r.copies {
-		if r.Wanted(c.to.Topic) {
-			return nil
+	const noMatch = "no topic that the node had at that time matches --topic"
+	if !slices.ContainsFunc(r.copies, func(c *logCopy) bool { return r.Wanted(c.to.Topic) }) {
+		return errors.New(noMatch)
+	}
+	for _, pattern := range r.Patterns {
+		if !slices.ContainsFunc(r.copies, func(c *logCopy) bool { return kafka.MatchesTopic(c.to.Topic, pattern) }) {
+			r.warnIncomplete("not-found", "%s %s", noMatch, pattern)
 		}
 	}
-	return errors.New("no topic that the node had at that time matches --topic")
+	return nil
 }
 
 func (r *asOfRun) findTopic(t *metadata.Topic) error {

@@ -74,6 +74,11 @@ func (r *asOfRun) settle(c *logCopy, l *storedLog) error {
 		r.warn("out-of-order", "%v: the batch at offset %d is too new, but %d after it are not; --keep-late "+
 			"includes them all", c.to.key(), c.end.offset, c.late)
 	}
+	if c.end.offset == l.EndOffset() {
+		if err := l.warnOfCorruptEnd(c.from); err != nil {
+			return err
+		}
+	}
 	return r.findStart(c, l)
 }
 
@@ -97,7 +102,7 @@ func (c *logCopy) findEnd(l *storedLog, offset int64, include func(record.Header
 		}
 	}
 	err := l.eachBatch(offset, func(b *rawlog.Cursor) {
-		if h := b.Header(); include(h) {
+		if h := b.Header(); h.BaseOffset < l.EndOffset() && include(h) { // a later one has a wrong checksum
 			c.end = logEnd{base: b.Segment().Base, pos: b.End(), offset: h.NextOffset()}
 		}
 	})

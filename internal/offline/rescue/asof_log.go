@@ -95,7 +95,7 @@ func (c *logCopy) copyFiles(l *storedLog) error {
 			}
 		}
 	}
-	return nil
+	return l.verify(c.start, c.end.offset)
 }
 
 // includes reports whether a file of the directory belongs in the copy.

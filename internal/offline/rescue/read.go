@@ -125,6 +125,27 @@ func (p *planRunner) warnOfCorruption(c rawlog.Corruption) error {
 	return nil
 }
 
+// warnOfCorruptEnd reports a last batch that is left out because it is corrupt.
+func (l *storedLog) warnOfCorruptEnd(f *partitionDir) error {
+	x, err := target.CheckEnd(target.Target{Dir: f.path, LogDir: f.dir.path, Topic: f.Topic, Partition: f.Partition,
+		State: f.State}, l.Reader)
+	if x != nil {
+		l.runner.warnIncomplete("corrupt", "%s: the last batch is corrupt, so the records from offset %d on are left out; "+
+			"run tidemark log verify", f.path, x.StartOffset)
+	}
+	return err
+}
+
+// verify warns of the corrupt batches among the offsets [from, to).
+func (l *storedLog) verify(from, to int64) error {
+	c := l.cursor(from, true)
+	defer c.Close()
+	for next := from; next < to && l.runner.ctx.Err() == nil && c.Next(); {
+		next = c.Header().NextOffset()
+	}
+	return cmp.Or(c.Err(), l.runner.ctx.Err())
+}
+
 // eachBatch calls visit for each batch from the start of the segment that contains offset. It reads only headers.
 func (l *storedLog) eachBatch(offset int64, visit func(*rawlog.Cursor)) error {
 	c := l.cursor(offset, false)

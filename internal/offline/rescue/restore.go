@@ -30,6 +30,7 @@ type RestoreOptions struct {
 	Store         *objects.Store
 	StoreSettings tier.Settings
 	Wanted        func(catalog.Topic) bool // nil selects all
+	Patterns      []string                 // the values of --topic; each must match a topic
 	// To is the absolute path of the new log directory.
 	To string
 	// Server holds the settings of a node of the old cluster, or only its object storage settings. It may be zero.

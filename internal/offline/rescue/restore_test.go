@@ -42,6 +42,13 @@ func TestRestoreWithoutACatalogWarnsOfThePartitionCount(t *testing.T) {
 	newDisk().warns(t, func(_ disk, o Options) (*Summary, error) { return Restore(t.Context(), o, to) }, "no-catalog")
 }
 
+func TestRestoreRejectsATopicThatTheBucketLacks(t *testing.T) {
+	to := restoreOf(t, "orders")
+	to.Patterns = []string{"orders", "typo"}
+	run := func(_ disk, o Options) (*Summary, error) { return Restore(t.Context(), o, to) }
+	disk{fs: vfs.NewMem()}.refuses(t, run, "matches --topic typo")
+}
+
 func TestRestoreOfDeletedRecordsNeverChoosesAHistory(t *testing.T) {
 	to, id := restoreOf(t, "forked"), tier.PartitionID{Topic: "forked", TopicID: kafka.UUID{4, 5}}
 	for epoch := range int32(2) {

@@ -96,6 +96,12 @@ func (r *restoration) findTopics() error {
 	if len(r.topics) == 0 {
 		return errors.New("no topic in the bucket matches; tidemark log ls lists them")
 	}
+	for _, pattern := range r.Patterns {
+		matches := func(t *restoredTopic) bool { return kafka.MatchesTopic(t.Name, pattern) || t.Topic.String() == pattern }
+		if !slices.ContainsFunc(all, matches) {
+			return fmt.Errorf("no topic in the bucket matches --topic %s; tidemark log ls lists them", pattern)
+		}
+	}
 	slices.SortFunc(r.topics, func(a, b *restoredTopic) int { return cmp.Compare(a.Name, b.Name) })
 	return nil
 }

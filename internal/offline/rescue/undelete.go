@@ -22,6 +22,8 @@ import (
 type UndeleteOptions struct {
 	// Wanted selects topics by their old name and their id. If it is nil, all topics with directories are restored.
 	Wanted func(name, id string) bool
+	// Patterns are the values of --topic. Each is expected to match a deleted topic that Wanted selects.
+	Patterns []string
 	// As is a new name, if one topic is selected.
 	As string
 	// Replace renames an existing topic that occupies the restored topic's name. The renamed topic keeps its id, records,
@@ -166,6 +168,13 @@ func (u *undeletion) choose() error {
 	}
 	if u.Wanted != nil && len(all) == 0 && u.node.replacing == nil {
 		u.warnIncomplete("not-found", "no deleted topic matches; without --topic and --topic-id, the command lists them all")
+	}
+	for _, pattern := range u.Patterns {
+		matches := func(t *deletedTopic) bool { return kafka.MatchesTopic(t.name, pattern) }
+		if len(all) > 0 && u.node.replacing == nil && !slices.ContainsFunc(all, matches) {
+			u.warnIncomplete("not-found", "no deleted topic matches --topic %s; without --topic and --topic-id, the command "+
+				"lists them all", pattern)
+		}
 	}
 	for _, t := range all {
 		t.newName = cmp.Or(u.As, t.name)

@@ -1,6 +1,7 @@
 package rescue
 
 import (
+	"cmp"
 	"fmt"
 	"sync"
 
@@ -46,7 +47,7 @@ func (u *undeletion) findPartition(t *deletedTopic, number int32) (part deletedP
 		if part.start, err = target.DeletedStart(l.fs, part.from.path); err == nil && target.IsTiered(t.configs) {
 			part.start, err = u.tieredStart(t, part.from, l, part.start)
 		}
-		if err != nil {
+		if err = cmp.Or(err, l.warnOfCorruptEnd(part.from)); err != nil {
 			return err
 		}
 		if !t.exists {

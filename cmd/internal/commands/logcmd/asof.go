@@ -55,6 +55,7 @@ func (o *options) asOf(ctx context.Context, args []string, as rescue.AsOfOptions
 	if as.Wanted, err = o.topicFilter("as-of"); err != nil {
 		return err
 	}
+	as.Patterns = o.topics
 	dirs := args[1 : len(args)-1]
 	as.To = args[len(args)-1]
 	return o.rescue(dirs, apply, "", func(r rescue.Options) (*rescue.Summary, error) {

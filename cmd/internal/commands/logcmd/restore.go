@@ -100,6 +100,7 @@ func (o *options) restore(ctx context.Context, address, dir string, to rescue.Re
 	if err := cmp.Or(o.findRestored(ctx, address, &to), o.readRestoredServer(&to)); err != nil {
 		return err
 	}
+	to.Patterns = o.topics
 	to.Random = rand.Reader
 	to.History = o.history
 	to.Hostname, _ = os.Hostname()

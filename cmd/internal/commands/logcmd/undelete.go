@@ -65,6 +65,7 @@ func (o *options) undelete(ctx context.Context, dirs []string, f undeleteFlags) 
 	if err != nil {
 		return err
 	}
+	f.Patterns = o.topics
 	if named != nil || f.id != "" {
 		f.Wanted = func(name, id string) bool { return (named == nil || named(name)) && (f.id == "" || f.id == id) }
 	}
