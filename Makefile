@@ -7,7 +7,7 @@ ARGS      ?=
 BENCH     ?= .
 BENCHFLAGS ?=
 export ONLY ?=
-SIDE_BY_SIDE := $(or $(ONLY),Backup|Defaults|Headline|Growth|LookUps|Patterns|Production|Remote|Scans|Search|Security|ShareGroup)
+SIDE_BY_SIDE := $(or $(ONLY),Backup|Defaults|Headline|Growth|LookUps|Patterns|Production|Remote|Replay|Scans|Search|Security|ShareGroup)
 
 # The linker drops the debug information of the binary and of tests, so the compiler need not generate it. A larger
 # initial heap, in MiB, saves most of the compiler's garbage collections; other Go versions may lack that flag.
@@ -76,7 +76,7 @@ bench-cluster: ## benchmark failover and idle partitions in Kafka and Tidemark (
 
 # Each name runs in a process of its own, so that the page is the same whether the names run together or one by one.
 TABLES := Headline Defaults Patterns Growth LookUps Security ShareGroup Slow Production Failover Overload Speed Remote \
-  Search Scans Backup Restore
+  Replay Search Scans Backup Restore
 .PHONY: $(addprefix page-,$(TABLES))
 
 bench-page: ## measure all tables of the benchmark page, and update it and the README (2.5 hours; ONLY='Production Failover' selects)

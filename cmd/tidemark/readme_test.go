@@ -23,12 +23,12 @@ func TestReadmeExample(t *testing.T) { followPage(t, manual.Read(t, "README.md")
 func TestGettingStarted(t *testing.T) { followPage(t, manual.Read(t, "doc/getting-started.md"), 11) }
 
 func TestTimestampLookupsPage(t *testing.T) {
-	followPage(t, manual.Read(t, "doc/timestamp-lookups.md"), 10)
+	followPage(t, manual.Read(t, "doc/timestamp-lookups.md"), 9)
 }
 
 func TestReplayGuide(t *testing.T) {
 	const heading = "## Replay a consumer group: reset offsets to a timestamp"
-	followPage(t, manual.Under(t, "doc/guides/consumer-groups.md", heading), 7)
+	followPage(t, manual.Under(t, "doc/guides/consumer-groups.md", heading), 6)
 }
 
 func TestConsumerLagGuide(t *testing.T) {

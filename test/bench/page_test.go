@@ -98,7 +98,7 @@ func TestMedianAndRange(t *testing.T) {
 var blocks = []string{
 	"headline", "defaults", "patterns", "growth", "lookups", "security", "share", "slow-disk", "slow-link", "production",
 	"failover", "overload", "idle", "remote-requests", "remote-reset", "remote-catalog", "remote-link", "remote-memory",
-	"search", "scans", "backup", "restore",
+	"replay", "search", "scans", "backup", "restore",
 }
 
 // Publishing every block must leave no older figure or Kafka version on the pages or in the README's table.

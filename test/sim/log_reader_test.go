@@ -172,7 +172,9 @@ func TestLogToolsNeedReadPermission(t *testing.T) {
 		for _, command := range append(readingCommands, "find --time @4000000000") {
 			want := readCluster(t, c, command+" --json --topic readable", nil)
 			got := readCluster(t, c, command+" --json --topic readable,visible,hidden", nil)
-			if want.Exit != 0 || want.Stdout == "" || got.Exit != 2 || got.Stdout != want.Stdout ||
+			records, omissions, _ := strings.Cut(got.Stdout, `{"type":"omitted"`)
+			if want.Exit != 0 || want.Stdout == "" || got.Exit != 2 || records != want.Stdout ||
+				cluster.ContainsAll(omissions, `"topic":"hidden"`, `"topic":"visible"`) != nil ||
 				cluster.ContainsAll(got.Stderr, "visible", "Read permission", "hidden") != nil {
 				t.Errorf("%s: got %+v; only the readable topic gives %+v", command, got, want)
 			}

@@ -39,8 +39,8 @@ type SegmentsSummary struct {
 var ErrEmptyRange = errors.New("nothing to export: the range contains no batches")
 
 // Segments copies the batches of a range, unchanged, into a new directory under out, and writes indexes, a producer
-// snapshot and leader epochs for them. It skips batches with a wrong checksum. It uses only the Range, Progress and
-// Usage of o.
+// snapshot and leader epochs for them. It skips batches with a wrong checksum. It uses only the Range, Progress,
+// Usage and Omit of o.
 //
 // The copy has no gaps. For a time range, it runs from the first to the last record in that range, and includes all
 // records between them. If the log start offset is inside the first batch, the records below it are removed.
@@ -65,7 +65,7 @@ func Segments(fsys vfs.FS, t target.Target, cfg commitlog.Config, o inspect.CatO
 		options.Progress = func(n int64) { o.Progress(n / 2) } // there are two passes
 	}
 	span, err := scan.FindOffsetSpan(log, options)
-	if err != nil {
+	if err := errors.Join(err, o.CheckEnd(t, log)); err != nil {
 		return nil, err
 	}
 	// The destination may be a log directory. A malformed checkpoint can be ignored, because the broker replaces it.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 
 	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka"
@@ -187,10 +188,29 @@ func (c *catSink) search(fsys vfs.FS, cfg commitlog.Config, f *filter) error {
 	if err := scan.Records(log, options, f.newMatches, c.take); err != nil {
 		return err
 	}
-	if o.Committed && t.Source != nil && !c.stopped {
+	switch {
+	case c.stopped:
+		return nil
+	case o.Committed && t.Source != nil:
 		return c.readUnstable(log, options, f)
 	}
-	return nil
+	return o.CheckEnd(t, log)
+}
+
+// CheckEnd reports an omission if the last batch in a directory is corrupt, unless the range ends at an earlier offset.
+func (o *CatOptions) CheckEnd(t target.Target, log scan.Log) error {
+	files, inFiles := log.(*commitlog.Reader)
+	if !inFiles || t.Remote != nil || o.Omit == nil {
+		return nil
+	}
+	x, err := target.CheckEnd(t, files)
+	if x != nil && x.Overlaps(nil, o.ToOffset) {
+		o.Omit(*x)
+	}
+	if errors.Is(err, fs.ErrNotExist) { // a running broker has deleted the segment
+		return nil
+	}
+	return err
 }
 
 // catSink does the work that depends on log order: it hides aborted records, deduplicates warnings and applies the

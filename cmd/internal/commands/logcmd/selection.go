@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"slices"
 	"time"
@@ -170,7 +169,6 @@ func (s *selection) eachPlanned(what string, targets []target.Target, newPlan fu
 	})
 	if s.ctx.Err() == nil && s.Stdout.Err == nil {
 		s.omitCompacted(searched) // after the search, because the cleaner may have run meanwhile
-		s.omitCorruptEnds(searched)
 	}
 	if err == nil {
 		s.keys.reportSkipped()
@@ -189,30 +187,6 @@ func (s *selection) omitCompacted(targets []target.Target) {
 	})
 	for _, x := range found {
 		if x != nil {
-			s.omit(*x)
-		}
-	}
-}
-
-// omitCorruptEnds reports the directories whose last batch is corrupt, unless the range ends at an earlier offset.
-func (s *selection) omitCorruptEnds(targets []target.Target) {
-	found := inspect.LookUpEach(targets, func(t target.Target) *target.Omission {
-		if t.Source != nil || t.Remote != nil {
-			return nil
-		}
-		var x *target.Omission
-		log, err := target.OpenLog(s.FS, t, s.configOf(t))
-		if err == nil {
-			defer log.Close()
-			x, err = target.CheckEnd(t, log)
-		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a running broker may have deleted it
-			return new(t.OmitOffsets(target.Unreadable, -1, -1, "cannot tell whether the last batch is intact: %v", err))
-		}
-		return x
-	})
-	for _, x := range found {
-		if x != nil && (s.wanted.ToOffset == nil || *s.wanted.ToOffset > x.StartOffset) {
 			s.omit(*x)
 		}
 	}
