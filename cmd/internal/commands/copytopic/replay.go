@@ -40,8 +40,8 @@ type Selection struct {
 	Sources      []ReplaySource
 	Partitions   map[string]int32 // of each topic, selected or not
 	Compacted    bool             // all of its topics are
-	// Sparse means that reading the selection may cost much more than reading its records.
-	Sparse bool
+	// Unreadable reports whether a Read after the survey has skipped records that the source may still have.
+	Unreadable func() bool
 	// Read calls each for one source after another, and stops at the first error. The scan that it passes is limited to
 	// the offsets of that source.
 	Read func(what string, sources []ReplaySource, each func(i int, scan BatchScan) error) error
@@ -93,7 +93,8 @@ func (r *Replay) Open(ctx context.Context, command string) error {
 	r.store.command = fmt.Sprintf("%q %q", command, r.options.Again)
 	err := r.target.lookUp(ctx, 0)
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
-		return nil
+		r.store.open(r.target)
+		return r.store.checkAccess(ctx)
 	}
 	if err == nil {
 		err = r.target.findOffsets(ctx) // before the store is read, so that these precede the records of any other run
@@ -102,6 +103,9 @@ func (r *Replay) Open(ctx context.Context, command string) error {
 		return fmt.Errorf("look up topic %s: %w", r.target.name, err)
 	}
 	r.store.open(r.target)
+	if err := r.store.checkAccess(ctx); err != nil {
+		return err
+	}
 	if r.plan, err = r.store.load(ctx); err != nil || r.plan == nil {
 		return err
 	}
@@ -140,7 +144,7 @@ func (r *Replay) Status() ReplayStatus {
 		s.Selected += r.plan.Records[p.id]
 		s.Written += p.Records
 	}
-	s.Lost = s.Selected - s.Earlier - r.remaining.total()
+	s.Lost = s.Selected - s.Earlier - r.remaining.total() + r.remaining.lost
 	return s
 }
 

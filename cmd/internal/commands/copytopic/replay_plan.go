@@ -61,22 +61,39 @@ func shortHash(data []byte) string {
 	return fmt.Sprintf("%x", sum[:6])
 }
 
-// againBits is the number of low bits in which the producer ids of the replays of one selection differ.
-const againBits = 24
+// A producer id is derived, so that a run finds the records of earlier ones even without a checkpoint. From its high
+// bits to its low ones, it has hashes of the selection, of [ReplayOptions.Again], and of the target's end offsets.
+const (
+	againBits = 18
+	startBits = 16
+)
 
-// replayProducerID is derived, so that a run finds the records of earlier ones even without a checkpoint.
-func replayProducerID(selection, target, again string) int64 {
-	hash := func(text string) int64 {
-		sum := sha256.Sum256([]byte(text))
-		return int64(binary.BigEndian.Uint64(sum[:]) % lowestDerivedID)
-	}
-	const low = 1<<againBits - 1
-	return lowestDerivedID | hash(target+" "+selection)&^low | hash(again)&low
+func hashBits(value any, bits int) int64 {
+	sum := sha256.Sum256(fmt.Append(nil, value))
+	return int64(binary.BigEndian.Uint64(sum[:]) >> (64 - bits))
+}
+
+// replayID returns the bits that the producer ids of all plans of a replay share.
+func replayID(selection, target, again string) int64 {
+	const selectionBits = 62 - againBits - startBits
+	return lowestDerivedID>>startBits | hashBits(target+" "+selection, selectionBits)<<againBits |
+		hashBits(again, againBits)
+}
+
+// setProducer chooses an id that no earlier plan has written with. A broker remembers a producer even after its records
+// are deleted, and would take the first batches for retries.
+func (p *replayPlan) setProducer(replayID int64) {
+	p.ProducerID = replayID<<startBits | hashBits(p.TargetStarts, startBits)
+}
+
+// isOwn reports whether a producer id belongs to any plan of this replay.
+func (p *replayPlan) isOwn(producerID int64) bool {
+	return producerID>>startBits == p.ProducerID>>startBits
 }
 
 // isOutput reports whether a replay of the same selection to the same topic has used a producer id.
 func (p *replayPlan) isOutput(producerID int64) bool {
-	return producerID>>againBits == p.ProducerID>>againBits
+	return producerID>>(againBits+startBits) == p.ProducerID>>(againBits+startBits)
 }
 
 // newPlan leaves the offsets and counts to the survey.
@@ -86,8 +103,7 @@ func (r *Replay) newPlan() {
 		partitions = int(slices.Max(slices.Collect(maps.Values(s.Partitions))))
 	}
 	r.plan = &replayPlan{ReplayPlan: ReplayPlan{FromMs: s.FromMs, ToMs: s.ToMs, Sources: slices.Clone(s.Sources)},
-		ProducerID: replayProducerID(s.Identity, r.target.name, r.options.Again),
-		Records:    make([]int64, partitions), TargetStarts: make([]int64, partitions)}
+		Records: make([]int64, partitions), TargetStarts: make([]int64, partitions)}
 	for i := range r.plan.Sources {
 		r.plan.Sources[i].End = math.MaxInt64
 	}
@@ -99,6 +115,7 @@ func (r *Replay) newPlan() {
 	for i, offsets := range r.target.offsets {
 		r.plan.TargetStarts[i] = offsets.end
 	}
+	r.plan.setProducer(replayID(s.Identity, r.target.name, r.options.Again))
 	r.startPartitions()
 }
 

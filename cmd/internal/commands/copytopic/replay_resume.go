@@ -50,8 +50,15 @@ func (r *Replay) locate(reader *topicReader, p *partition) error {
 	if _, err := reader.findWritten(p, existing); err != nil {
 		return err
 	}
-	if otherPlan && p.Records > 0 {
-		return fmt.Errorf("%w: it has records of a simultaneous run that had selected other records", ErrNotExactlyOnce)
+	if otherPlan {
+		other := &partition{id: p.id,
+			checkpoint: checkpoint{Producer: &producer{ID: saved.Producer.ID}, TargetOffset: p.TargetStart}}
+		if _, err := reader.findWritten(other, existing); err != nil {
+			return err
+		}
+		if p.Records+other.Records > 0 {
+			return fmt.Errorf("%w: it has records of a simultaneous run that had another plan", ErrNotExactlyOnce)
+		}
 	}
 	p.skipSent()
 	if p.Sent == nil {
@@ -119,7 +126,7 @@ func (r *Replay) checkNoEarlierRun(ctx context.Context) error {
 			q.Earliest, q.Latest = selected.earliestMs, selected.latestMs
 		}
 		return eachBatch(log, q, func(b fetchedBatch) error {
-			if b.ProducerID == r.plan.ProducerID {
+			if r.plan.isOwn(b.ProducerID) {
 				return scan.ErrStop
 			}
 			return nil

@@ -14,6 +14,7 @@ type replaySurvey struct {
 	sources     []ReplaySource // with the offsets and counts that remain
 	partitions  []partitionSurvey
 	spool       *spool // nil if the records have to be read again
+	lost        int64  // the records that were gone when they were read again
 }
 
 // partitionSurvey describes the records for one target partition.
@@ -45,7 +46,7 @@ func (r *Replay) survey() error {
 	for range r.partitions {
 		s.partitions = append(s.partitions, partitionSurvey{survey: survey{needs: r.planner().Needs(), keys: keys}})
 	}
-	if r.selection.Sparse && r.options.Writes {
+	if r.options.Writes {
 		s.spool = new(spool)
 	}
 	sources := r.plan.Sources

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"tidemark/internal/base/parallel"
+	"tidemark/internal/human"
 )
 
 // A round has a window for each target partition. The records of one source can go to all partitions, so a replay
@@ -72,11 +73,18 @@ func (r *Replay) eachRemaining(progress func(int64) (func(int64), func()), emit 
 	return r.selection.Read("replay", s.sources, func(i int, scan BatchScan) error {
 		source := s.sources[i]
 		found, err := r.route(source, scan, emit)
-		if err == nil && found.records != source.Records {
-			return fmt.Errorf("%s has changed during the replay, and has %d of the %d records that were counted",
-				source.Name(), found.records, source.Records)
+		switch missing := source.Records - found.records; {
+		case err != nil:
+			return err
+		case missing < 0:
+			return fmt.Errorf("%w: it now has %s more than were counted", ErrNotExactlyOnce,
+				human.TerminalStyle.Count(-missing, "record"))
+		case missing > 0 && r.selection.Unreadable(): // later sources would move the checkpoints past these records
+			return fmt.Errorf("%s could not be read", human.TerminalStyle.Count(missing, "selected record"))
+		default:
+			s.lost += missing
+			return nil
 		}
-		return err
 	})
 }
 

@@ -13,7 +13,8 @@ const maxSpoolBytes = 512 << 20
 
 var errSpoolFull = errors.New("the temporary file is full")
 
-// spool keeps the batches of a survey in a temporary file, until they are written. The zero value is empty.
+// spool keeps the batches of a survey in a temporary file, until they are written, because retention or compaction
+// may remove them from the source meanwhile. The zero value is empty.
 type spool struct {
 	file    *os.File
 	encoder *gob.Encoder

@@ -107,6 +107,8 @@ type replayRun struct {
 	*options
 	flags  replayFlags
 	writer *copytopic.Replay
+	// surveyOmissions is the number of omissions that were known before the first write.
+	surveyOmissions int
 }
 
 func (o *options) replay(args []string, flags replayFlags) error {
@@ -177,6 +179,7 @@ func (r *replayRun) run(args []string) error {
 	r.printSources(s, status)
 	r.omitEarlier(status)
 	omitted := r.printOmitted()
+	r.surveyOmissions = len(omitted)
 	if r.live.incomplete || len(r.omitted.failing()) > 0 {
 		r.printRefusedAsPartial(status)
 		return nil // the omissions set the exit status
@@ -191,6 +194,7 @@ func (r *replayRun) run(args []string) error {
 		}
 		err = r.writer.Write(r.ctx, partial, func(n int64) (func(int64), func()) { return r.OffsetsProgress("replay", n) })
 	}
+	r.omitLost(r.writer.Status())
 	r.printResult(r.writer.Status(), err)
 	return err
 }
@@ -211,15 +215,19 @@ func (r *replayRun) flagsOfFirstRun() selectionFlags {
 	return flags
 }
 
-// omitEarlier reports the records that are missing because of what happened in or since the first run.
+// omitEarlier reports the records that the first run could not select.
 func (r *replayRun) omitEarlier(s copytopic.ReplayStatus) {
 	if s.Partial != "" {
 		r.omit(target.OmitPartitions(target.Gap, r.flags.as, nil, "the selection of the first run was partial: %s",
 			s.Partial))
 	}
+}
+
+// omitLost does not prevent a write, because waiting would only lose more records.
+func (r *replayRun) omitLost(s copytopic.ReplayStatus) {
 	if s.Lost > 0 {
-		r.omit(target.OmitPartitions(target.Gap, r.flags.as, nil, "the source no longer has %s that the first run "+
-			"selected but did not write; retention, compaction or DeleteRecords may have removed them",
+		r.omit(target.OmitPartitions(target.Gap, r.flags.as, nil, "the source no longer has %s that the replay had "+
+			"selected but not yet written; retention, compaction or DeleteRecords may have removed them",
 			numFmt.Count(s.Lost, "record")))
 	}
 }

@@ -71,6 +71,8 @@ func (r *replayRun) printRefusedAsPartial(s copytopic.ReplayStatus) {
 	case s.Earlier+s.Lost == s.Selected && s.Resumed:
 		advice = fmt.Sprintf("earlier runs have written %s; %s writes all that the source has now, including those",
 			numFmt.Count(s.Earlier, "record"), r.againFlag())
+	case s.Selected == 0:
+		advice = "the part that can be read has no selected records"
 	case !s.Resumed:
 		advice = fmt.Sprintf("to replay its %s anyway, pass --fail-if-partial=false", numFmt.Count(s.Selected, "record"))
 	}
@@ -80,8 +82,8 @@ func (r *replayRun) printRefusedAsPartial(s copytopic.ReplayStatus) {
 func (r *replayRun) printResult(s copytopic.ReplayStatus, failure error) {
 	if failure != nil && s.Earlier+s.Written > 0 && !errors.Is(failure, copytopic.ErrOtherRun) &&
 		!errors.Is(failure, copytopic.ErrNotExactlyOnce) {
-		r.Env.Advise("the replay is incomplete, with at least %d of %s written; to resume it without duplicates, run "+
-			"the same command again", s.Earlier+s.Written, numFmt.Count(s.Selected, "record"))
+		r.Env.Advise("the replay is incomplete, with at least %s of %s written; to resume it without duplicates, run "+
+			"the same command again", numFmt.Number(s.Earlier+s.Written), numFmt.Count(s.Selected, "record"))
 	}
 	if r.JSON {
 		r.emitResult(s, r.flags.Writes, failure != nil)
@@ -96,6 +98,10 @@ func (r *replayRun) printResultText(s copytopic.ReplayStatus) {
 	switch {
 	case s.Selected == 0:
 		fmt.Fprintln(w, "no records are selected, so there is nothing to replay")
+		return
+	case remaining == 0 && s.Lost > 0:
+		fmt.Fprintf(w, "nothing more can be written: topic %s has %s of the selection\n", topic,
+			numFmt.Count(s.Earlier, "record"))
 		return
 	case remaining == 0:
 		fmt.Fprintf(w, "nothing to do: earlier runs have written %s to topic %s; to write them again, pass %s\n",
@@ -120,7 +126,7 @@ func (r *replayRun) printResultText(s copytopic.ReplayStatus) {
 	fmt.Fprintf(w, "%s %s to topic %s at %s", write, numFmt.Count(remaining, "record"), topic,
 		r.flags.Settings["bootstrap.servers"])
 	if s.Earlier > 0 {
-		fmt.Fprintf(w, ", after the %d of earlier runs", s.Earlier)
+		fmt.Fprintf(w, ", after the %s of earlier runs", numFmt.Number(s.Earlier))
 	}
 	if !r.flags.Writes {
 		fmt.Fprint(w, "; to do that, add --apply")

@@ -68,15 +68,33 @@ func (r *replayRun) commandIdentity(args []string, zone *time.Location) string {
 		sources = append(sources, arg)
 	}
 	return identityOf(sortedSet(sources), r.Point, r.history, sortedSet(r.topics), r.parts, r.flags.filterIdentity(),
-		timeAt(r.flags.from, zone, referenceTime), timeAt(r.flags.to, zone, referenceTime))
+		spelledBound(r.flags.from, zone, 0), spelledBound(r.flags.to, zone, math.MaxInt64))
+}
+
+// spelledBound is the same for all spellings of a bound. The offset open is the same as no bound.
+func spelledBound(text string, zone *time.Location, open int64) string {
+	const lowestTime = 1e9 // a larger plain number may be a time
+	digits, isOffset := strings.CutPrefix(strings.TrimSpace(text), "offset:")
+	offset, err := strconv.ParseInt(digits, 10, 64)
+	switch word := strings.TrimPrefix(text, "time:"); {
+	case text == "":
+		offset = open
+	case strings.EqualFold(word, inspect.Earliest):
+		offset = 0
+	case strings.EqualFold(word, inspect.Latest):
+		offset = math.MaxInt64
+	case err != nil, !isOffset && offset >= lowestTime:
+		return timeAt(text, zone, referenceTime)
+	}
+	return "offset:" + itoa(offset)
 }
 
 // boundIdentity is the resolved bound, unless runs that start at almost the same time would disagree about it.
-func boundIdentity(text string, zone *time.Location, offset, ms *int64) any {
+func boundIdentity(text string, zone *time.Location, offset, ms *int64, open int64) any {
 	if at := timeAt(text, zone, referenceTime); at != timeAt(text, zone, referenceTime.Add(time.Second)) {
 		return at
 	}
-	return []*int64{offset, ms}
+	return []*int64{cmp.Or(offset, &open), ms}
 }
 
 // withoutTarget keeps the target among several topics only if the user has named it.
@@ -158,7 +176,7 @@ func (s *selection) isCompacted(t target.Target) bool {
 func (r *replayRun) describeSelection(s *selection) copytopic.Selection {
 	wanted := s.wanted
 	d := copytopic.Selection{FromMs: wanted.FromTime, ToMs: wanted.ToTime, Partitions: map[string]int32{},
-		Compacted: true, Sparse: wanted.Timed() || s.flags.filtersContent(), Read: s.readSources}
+		Compacted: true, Unreadable: r.hasSkippedRecords, Read: s.readSources}
 	var names []string
 	for _, partitions := range byTopic(s.targets) {
 		d.Partitions[partitions[0].Topic] = s.partitionCount(partitions)
@@ -170,9 +188,16 @@ func (r *replayRun) describeSelection(s *selection) copytopic.Selection {
 		}
 	}
 	d.Identity = identityOf(sortedSet(names), s.flags.filterIdentity(),
-		boundIdentity(s.flags.from, s.zone, wanted.FromOffset, wanted.FromTime),
-		boundIdentity(s.flags.to, s.zone, wanted.ToOffset, wanted.ToTime))
+		boundIdentity(s.flags.from, s.zone, wanted.FromOffset, wanted.FromTime, 0),
+		boundIdentity(s.flags.to, s.zone, wanted.ToOffset, wanted.ToTime, math.MaxInt64))
 	return d
+}
+
+// hasSkippedRecords implements [copytopic.Selection.Unreadable].
+func (r *replayRun) hasSkippedRecords() bool {
+	return slices.ContainsFunc(r.printOmitted()[r.surveyOmissions:], func(x target.Omission) bool {
+		return x.Reason != target.Gap && x.Reason != target.Compacted
+	})
 }
 
 // readSources implements [copytopic.Selection.Read]. Unlike a search, it must stop when a partition fails.

@@ -41,8 +41,7 @@ func TestReplayIsRepeatedOnlyOnRequest(t *testing.T) {
 	s.expect(flags+" --key ^a7$", 0, "wrote 1 record")
 	s.expectRecords("b", slices.Concat(want, want, want[7:8])...)
 
-	groups := must.Value(s.admin.ListGroups(t.Context())).Groups()
-	must.Succeed(t, must.Value(s.admin.DeleteGroups(t.Context(), groups...)).Error())
+	s.deleteGroups()
 	s.expect(flags, 2, "already has records from a replay of this selection")
 	must.Value(s.admin.DeleteTopic(t.Context(), "b"))
 	s.expect(flags, 0, "created topic b")
@@ -153,8 +152,8 @@ func TestReplayAfterRecordsWereDeleted(t *testing.T) {
 	s.expectRecords("early", want[1:]...)
 
 	s.deleteBefore("a", 0, 590)
-	s.expect("--topic a --apply --as late", 1, "the source no longer has", "writes nothing")
-	s.expect("--topic a --apply --as late --json"+mayBePartial, 0, `"written":10,"applied":true,"complete":false`)
+	s.expect("--topic a --apply --as late --json", 1, `"written":10,"applied":true,"complete":false`)
+	s.expect("--topic a --apply --as late"+mayBePartial, 0, "nothing more can be written")
 	s.expect("--topic a --apply --as late", 1, "the source no longer has")
 	s.expectRecords("late", slices.Concat(want[:60], want[590:])...)
 }
