@@ -37,7 +37,7 @@ type Selection struct {
 	// Identity is the same for all selections that are sure to have the same records.
 	Identity     string
 	FromMs, ToMs *int64
-	Sources      []ReplaySource
+	Sources      []ReplaySource   // End is the offset up to which each can be read now
 	Partitions   map[string]int32 // of each topic, selected or not
 	Compacted    bool             // all of its topics are
 	// Unreadable reports whether a Read after the survey has skipped records that the source may still have.
@@ -61,8 +61,9 @@ type Replay struct {
 	options   ReplayOptions
 	store     replayStore
 	selection Selection
-	plan      *replayPlan // nil until Open has found one, or Survey has begun
-	resumed   bool        // an earlier run has saved the plan
+	plan      *replayPlan  // nil until Open has found one, or Survey has begun
+	resumed   bool         // an earlier run has saved the plan
+	previous  *predecessor // nil before Advance
 
 	configs    targetconfig.Configs // of the target, or those that a new topic gets; nil if unknown
 	newConfigs targetconfig.Changes // of the topic that Write creates
@@ -199,15 +200,15 @@ func (r *Replay) Check(ctx context.Context) error {
 	return r.checkExisting(ctx)
 }
 
-// Write creates the target if needed, saves the plan, and writes the remaining records. The plan keeps the reason why
-// the selection is partial, if it is. progress starts a progress bar for records that are not read again.
-func (r *Replay) Write(ctx context.Context, partial string, progress func(records int64) (add func(int64), end func()),
-) error {
+// Write creates the target if needed, saves the plan, and writes the remaining records. A new plan keeps partial and
+// heldBack. progress starts a progress bar for records that are not read again.
+func (r *Replay) Write(ctx context.Context, partial string, heldBack bool,
+	progress func(records int64) (add func(int64), end func())) error {
 	if !r.resumed {
-		if r.remaining.total() == 0 {
+		if r.remaining.total() == 0 && r.previous == nil {
 			return nil
 		}
-		r.plan.Partial = partial
+		r.plan.Partial, r.plan.HeldBack = partial, heldBack
 		if err := r.prepareTarget(ctx); err != nil {
 			return err
 		}

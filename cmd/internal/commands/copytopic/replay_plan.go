@@ -39,6 +39,10 @@ type ReplayPlan struct {
 	ByKey []string `json:"byKey"`
 	// Partial says why the selection lacks records, or is empty.
 	Partial string `json:"partial"`
+	// HeldBack means that it lacks records after its end offsets, because a transaction was open.
+	HeldBack bool `json:"heldBack,omitempty"`
+	// Generation is the number of plans that have preceded this one. See [Replay.Advance].
+	Generation int `json:"generation,omitempty"`
 }
 
 // replayPlan never changes once it is saved. Its slices have an element for each target partition.
@@ -48,11 +52,14 @@ type replayPlan struct {
 	Records    []int64 `json:"records"`
 	// TargetStarts are the end offsets of the target before the first write.
 	TargetStarts []int64 `json:"targetStarts"`
+	// Seen has the end offsets of the sources when the plan was made, and Covered those of the preceding plans' records.
+	Seen    sourceMarks `json:"seen"`
+	Covered sourceMarks `json:"covered,omitempty"`
 }
 
 // id is the same for plans that write the same records.
 func (p *replayPlan) id() string {
-	text, _ := json.Marshal([]any{p.Sources, p.ByKey, p.ProducerID, p.Records}) // cannot fail for these types
+	text, _ := json.Marshal([]any{p.Sources, p.ByKey, p.ProducerID, p.Records, p.Generation}) // cannot fail
 	return shortHash(text)
 }
 
@@ -104,7 +111,9 @@ func (r *Replay) newPlan() {
 	}
 	r.plan = &replayPlan{ReplayPlan: ReplayPlan{FromMs: s.FromMs, ToMs: s.ToMs, Sources: slices.Clone(s.Sources)},
 		Records: make([]int64, partitions), TargetStarts: make([]int64, partitions)}
-	for i := range r.plan.Sources {
+	r.plan.Seen = sourceMarks{}
+	for i, source := range s.Sources {
+		r.plan.Seen[source.key()] = source.End
 		r.plan.Sources[i].End = math.MaxInt64
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Partitions)) {
@@ -116,6 +125,9 @@ func (r *Replay) newPlan() {
 		r.plan.TargetStarts[i] = offsets.end
 	}
 	r.plan.setProducer(replayID(s.Identity, r.target.name, r.options.Again))
+	if r.previous != nil {
+		r.plan.follow(r.previous.plan)
+	}
 	r.startPartitions()
 }
 

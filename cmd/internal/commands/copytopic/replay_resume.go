@@ -114,6 +114,9 @@ func (r *topicReader) hasRemoved(id int32, offsets, existing offsetRange) (bool,
 func (r *Replay) checkNoEarlierRun(ctx context.Context) error {
 	err := r.eachInTarget(ctx, func(reader *topicReader, p *partition) error {
 		existing, selected := r.target.offsets[p.id], r.remaining.partitions[p.id]
+		if r.previous != nil && int(p.id) < len(r.previous.partitions) { // the preceding plans have written up to there
+			existing.start = max(existing.start, r.previous.partitions[p.id].TargetOffset)
+		}
 		if existing.empty() || selected.count == 0 {
 			return nil
 		}

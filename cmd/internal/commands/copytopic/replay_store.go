@@ -47,10 +47,11 @@ type replayStore struct {
 
 // planPart is a piece of the compressed plan. The first one names the groups that have the others.
 type planPart struct {
-	Data   []byte `json:"data"`
-	PlanID string `json:"planId,omitempty"`
-	Hash   string `json:"hash,omitempty"`
-	Parts  int    `json:"parts,omitempty"`
+	Data       []byte `json:"data"`
+	PlanID     string `json:"planId,omitempty"`
+	Hash       string `json:"hash,omitempty"`
+	Parts      int    `json:"parts,omitempty"`
+	Generation int    `json:"generation,omitempty"`
 }
 
 func (s *replayStore) open(target *topic) {
@@ -136,6 +137,7 @@ func (s *replayStore) savePlan(ctx context.Context) error {
 		parts = append(parts, planPart{Data: piece})
 	}
 	parts[0].PlanID, parts[0].Hash, parts[0].Parts = s.planID, shortHash(data.Bytes()), len(parts)
+	parts[0].Generation = s.plan.Generation
 	for i, part := range slices.Backward(parts) {
 		text, err := json.Marshal(part)
 		if err != nil {
@@ -157,7 +159,7 @@ func (s *replayStore) claim(ctx context.Context, plan *replayPlan, checkpoints m
 	if err := s.checkOtherRun(ctx); err != nil {
 		return err
 	}
-	isNew := s.plan == nil
+	isNew := s.plan != plan
 	s.plan, s.planID, s.run = plan, plan.id(), rand.Text()
 	if err := s.savePlan(ctx); err != nil {
 		return err
@@ -191,7 +193,8 @@ func (s *replayStore) checkOtherRun(ctx context.Context) error {
 	switch {
 	case err != nil || run == s.run:
 		return err
-	case s.started && first.PlanID != s.planID: // the plan has expired, or a run that had to stop has replaced it
+	case s.started && first.PlanID != s.planID && first.Generation <= s.plan.Generation:
+		// The plan has expired, or a run that had to stop has replaced it.
 		return s.savePlan(ctx)
 	}
 	return ErrOtherRun

@@ -92,18 +92,25 @@ func (r *Replay) checkExisting(ctx context.Context) error {
 			return err
 		}
 	}
-	hasOthers := r.target.hasRecords()
-	if r.resumed { // the first run has decided about the records before it
-		hasOthers = slices.ContainsFunc(r.partitions, func(p *partition) bool {
-			return r.target.offsets[p.id].end > p.TargetStart+p.Records
-		})
-	}
-	if r.configs.Compacts() && hasOthers && !r.options.Overwrite {
+	if r.configs.Compacts() && r.hasOtherRecords() && !r.options.Overwrite {
 		return fmt.Errorf("topic %s is compacted and has records, so replayed values would replace newer values of their "+
 			"keys: pass --overwrite if you want that, or --as to choose another topic", r.target.name)
 	}
 	t, records := r.planner(), r.remaining.records()
 	return refusal(r.options.ConfigsCommand, r.target.name, t.ToKeep(records), t.ToAccept(records))
+}
+
+// hasOtherRecords ignores the records that precede the saved plan, because its first run has decided about those.
+func (r *Replay) hasOtherRecords() bool {
+	saved := r.partitions
+	if r.previous != nil {
+		saved = r.previous.partitions
+	} else if !r.resumed {
+		return r.target.hasRecords()
+	}
+	return slices.ContainsFunc(saved, func(p *partition) bool {
+		return r.target.offsets[p.id].end > p.TargetStart+p.Records
+	})
 }
 
 // prepareTarget makes the checks of a first run that a dry run cannot make, and creates a missing topic.

@@ -4,7 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -29,14 +32,15 @@ differs, records are partitioned by key as Java's producer does.
 Each record is written exactly once. After an error or a crash, run the same command again: it
 continues with the times and end offsets of the first run. After a success, it writes nothing.
 The progress is stored in the target cluster, in groups with the prefix ` + copytopic.ReplayGroupPrefix + `.
-To write the records a second time, add --again, and then --again=3 or any other new name.
+With --catch-up, it also writes the records that the source has received since, each once. To
+write all records a second time, add --again, and then --again=3 or any other new name.
 
 A partial selection is not written, unless you pass --fail-if-partial=false.
 
 With --json, it prints an object of type "source" per partition, and one of type "replay".`
 
 const replayExample = `  tidemark log replay --bootstrap-server kafka1:9092 --topic orders --from "2h ago" --as recent
-  tidemark log replay --bootstrap-server kafka1:9092 --topic orders-dlq --as orders --apply
+  tidemark log replay --bootstrap-server kafka1:9092 --topic orders-dlq --as orders --catch-up --apply
   tidemark log replay /backup --topic orders --from yesterday --target-server staging:9092 --as orders`
 
 // secondReplay is the name that --again has without a value.
@@ -48,6 +52,7 @@ type replayFlags struct {
 	as            string
 	target        cli.Connection
 	commitAborted bool
+	catchUp       bool
 }
 
 func replayCommand(o *options) *cobra.Command {
@@ -62,6 +67,7 @@ func replayCommand(o *options) *cobra.Command {
 	f.BoolVar(&flags.Writes, "apply", false, "write the records; without this flag, only count them")
 	f.StringVar(&flags.target.Bootstrap, "target-server", "", "write to the cluster at `HOST:PORT` (default: the source)")
 	f.StringVar(&flags.target.File, "target-config", "", "`FILE` with the client settings for the target")
+	f.BoolVar(&flags.catchUp, "catch-up", false, "also write the records that have arrived since the last run")
 	f.StringVar(&flags.Again, "again", "", "write the records once more for each new `NAME`")
 	f.Lookup("again").NoOptDefVal = secondReplay
 	f.BoolVar(&flags.Overwrite, "overwrite", false, "let old values replace newer ones in a compacted target")
@@ -73,9 +79,13 @@ func replayCommand(o *options) *cobra.Command {
 	o.addSelectionFlags(c, &flags.selectionFlags)
 	cmdflags.NoFiles(c, "as", "target-server", "again", "timeout")
 	c.Args = func(c *cobra.Command, args []string) error {
+		name := slices.IndexFunc(args, func(arg string) bool {
+			_, err := os.Stat(arg)
+			return !strings.Contains(arg, "/") && (err != nil || o.readsCluster())
+		})
 		switch {
-		case len(args) > 0 && o.readsCluster() && flags.Again == secondReplay:
-			return fmt.Errorf("%w; to name the replay, pass --again=%s", o.checkSource(c, args), shell.Quote(args[0]))
+		case name >= 0 && flags.Again == secondReplay:
+			return fmt.Errorf("unexpected argument %s: to name the replay, pass --again=%[1]s", shell.Quote(args[name]))
 		case len(args) > 0 && o.readsCluster():
 			return fmt.Errorf("%w; to replay from that path into a cluster, pass --target-server instead",
 				o.checkSource(c, args))
@@ -109,6 +119,8 @@ type replayRun struct {
 	writer *copytopic.Replay
 	// surveyOmissions is the number of omissions that were known before the first write.
 	surveyOmissions int
+	// lossesReported is the number of failing omissions of the plan that this run has finished. They do not stop the next.
+	lossesReported int
 }
 
 func (o *options) replay(args []string, flags replayFlags) error {
@@ -172,39 +184,85 @@ func (r *replayRun) run(args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := r.writer.Survey(r.ctx, r.describeSelection(s)); err != nil {
-		return err
+	described := r.describeSelection(s)
+	if r.flags.catchUp && r.writer.Status().Resumed {
+		if done, err := r.carryOut(s, described, true); !done {
+			return err
+		}
+		if err := r.writer.Advance(r.ctx); err != nil {
+			return err
+		}
+	}
+	_, err = r.carryOut(s, described, false)
+	return err
+}
+
+// carryOut surveys, checks and writes one plan. If another one follows, it prints nothing about a finished plan.
+func (r *replayRun) carryOut(s *selection, described copytopic.Selection, followed bool) (done bool, err error) {
+	if err := r.writer.Survey(r.ctx, described); err != nil {
+		return false, err
 	}
 	status := r.writer.Status()
+	if followed && status.Earlier == status.Selected {
+		return true, nil
+	}
 	r.printSources(s, status)
 	r.omitEarlier(status)
 	omitted := r.printOmitted()
 	r.surveyOmissions = len(omitted)
-	if r.live.incomplete || len(r.omitted.failing()) > 0 {
+	if r.live.incomplete || len(r.omitted.failing()) > r.lossesReported {
+		r.omitLost(status)
 		r.printRefusedAsPartial(status)
-		return nil // the omissions set the exit status
+		return false, nil // the omissions set the exit status
 	}
 	if err := r.writer.Check(r.ctx); err != nil {
-		return err
+		return false, err
 	}
 	if r.flags.Writes {
-		partial := ""
-		if len(omitted) > 0 {
-			partial = omitted[0].What
-		}
-		err = r.writer.Write(r.ctx, partial, func(n int64) (func(int64), func()) { return r.OffsetsProgress("replay", n) })
+		partial, heldBack := summarizeOmissions(omitted)
+		err = r.writer.Write(r.ctx, partial, heldBack,
+			func(n int64) (func(int64), func()) { return r.OffsetsProgress("replay", n) })
 	}
 	r.omitLost(r.writer.Status())
 	r.printResult(r.writer.Status(), err)
-	return err
+	r.lossesReported = len(r.omitted.failing())
+	return err == nil, err
+}
+
+// summarizeOmissions leaves out the advice of an omission, because a repeated run cannot follow it.
+func summarizeOmissions(all []target.Omission) (partial string, heldBack bool) {
+	for _, x := range all {
+		if x.Reason == target.OpenTransaction {
+			heldBack = true
+		} else if partial == "" {
+			partial, _, _ = strings.Cut(x.What, "; ")
+		}
+	}
+	return partial, heldBack
+}
+
+// newerOffsets does not count the replay's own output.
+func (r *replayRun) newerOffsets(s copytopic.ReplayStatus) int64 {
+	if r.flags.catchUp {
+		return 0
+	}
+	n := r.writer.NewerOffsets()
+	_, id := r.writer.Target()
+	isTarget := func(x copytopic.ReplaySource) bool { return x.Topic == r.flags.as && x.TopicID == id.String() }
+	if slices.ContainsFunc(s.Sources, isTarget) {
+		n -= s.Earlier
+	}
+	return max(n, 0)
 }
 
 // flagsOfFirstRun replaces the times with those that the first run has resolved.
 func (r *replayRun) flagsOfFirstRun() selectionFlags {
 	flags, saved := r.flags.selectionFlags, r.writer.Status()
 	text := func(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z") }
-	if saved.Resumed {
+	if saved.Resumed && !r.flags.catchUp {
 		fmt.Fprintln(r.Env.Stderr, "note: this command has run before, so it uses the times and end offsets of its first run")
+	} else if saved.FromMs != nil || saved.ToMs != nil {
+		fmt.Fprintln(r.Env.Stderr, "note: this command has run before, so it uses the times of its first run")
 	}
 	if saved.FromMs != nil {
 		flags.from = text(*saved.FromMs)
@@ -220,6 +278,10 @@ func (r *replayRun) omitEarlier(s copytopic.ReplayStatus) {
 	if s.Partial != "" {
 		r.omit(target.OmitPartitions(target.Gap, r.flags.as, nil, "the selection of the first run was partial: %s",
 			s.Partial))
+	}
+	if s.HeldBack && !r.flags.catchUp {
+		r.omit(target.OmitPartitions(target.OpenTransaction, r.flags.as, nil, "the selection of the first run was "+
+			"partial, because an open transaction held back records; to write those, add --catch-up"))
 	}
 }
 

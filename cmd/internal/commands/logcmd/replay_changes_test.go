@@ -82,3 +82,60 @@ func TestSpellingsOfABoundAreOneReplay(t *testing.T) {
 	}
 	s.expectRecords("b", append(want, want[4])...)
 }
+
+func TestReplayCatchesUp(t *testing.T) {
+	t.Parallel()
+	s := newReplayScene(t)
+	s.create("a", 2)
+	s.create("b", 3, "cleanup.policy=compact")
+	const flags = "--topic a --as b --apply"
+	want := repartitioned(s.fill("a", 1, 3), 3)
+	s.expect(flags, 0, "wrote 3 records")
+	for _, partitions := range []int{2, 4} {
+		if partitions > 2 {
+			must.Succeed(t, must.Value(s.admin.UpdatePartitions(t.Context(), partitions, "a")).Error())
+			s.client = s.dial()
+		}
+		want = append(want, repartitioned(s.fill("a", partitions, 70), 3)...)
+		s.expect(flags, 0, "nothing to do", "70 newer offsets", "add --catch-up")
+		s.expect(flags+" --json", 0, `"written":0`, `"newerOffsets":70`)
+		s.expect("--topic a --as b --catch-up", 0, "would write 70 records")
+		s.expect(flags+" --catch-up", 0, "wrote 70 records")
+		s.expect(flags+" --catch-up", 0, "nothing to do")
+		s.expect(flags+" --json", 0, `"complete":true}`)
+		s.expectRecords("b", want...)
+	}
+	s.deleteGroups()
+	s.expect(flags+" --catch-up", 2, "already has records")
+}
+
+// The target is also the source, and gets a new record after each kill.
+func TestCatchUpAfterKills(t *testing.T) {
+	t.Parallel()
+	s := newReplayScene(t)
+	originals := s.fillLarge("a", 1)
+	const flags = "--topic a --as a --apply --catch-up"
+	s.interrupt(flags)
+	for limit := int64(1000); limit < 1<<20; limit += limit / 3 {
+		originals = append(originals, s.produce(&kgo.Record{Topic: "a", Value: fmt.Append(nil, limit)})...)
+		s.replayAndKill(flags, limit)
+	}
+	s.expect(flags, 0)
+	s.expect(flags, 0, "nothing to do")
+	counts := map[string]int{}
+	for _, text := range s.read("a")[0] {
+		counts[text]++
+	}
+	for _, r := range originals {
+		if n := counts[describeRecord(r)]; n != 2 {
+			t.Errorf("the topic has the record of offset %d %d times, want 2", r.Offset, n)
+		}
+	}
+}
+
+func TestAgainWithASpace(t *testing.T) {
+	t.Parallel()
+	s := newReplayScene(t)
+	s.expect("--topic a --as b --again 3", 2, "pass --again=3")
+	s.expect(t.TempDir()+" --as b --again 3", 2, "pass --again=3")
+}

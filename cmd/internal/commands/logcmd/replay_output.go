@@ -21,19 +21,20 @@ type replaySourceResult struct {
 
 // replayResult describes the whole replay. doc/reference/commands.md describes its fields.
 type replayResult struct {
-	Type       string            `json:"type"` // "replay"
-	Topic      string            `json:"topic"`
-	Partitions int               `json:"partitions"`
-	NewTopic   bool              `json:"newTopic"`
-	Configs    map[string]string `json:"configs,omitempty"`
-	ByKey      bool              `json:"byKey"`
-	FromMs     *int64            `json:"fromMs,omitempty"`
-	ToMs       *int64            `json:"toMs,omitempty"`
-	Records    int64             `json:"records"`
-	Earlier    int64             `json:"writtenEarlier"`
-	Written    int64             `json:"written"`
-	Applied    bool              `json:"applied"`
-	Complete   bool              `json:"complete"`
+	Type         string            `json:"type"` // "replay"
+	Topic        string            `json:"topic"`
+	Partitions   int               `json:"partitions"`
+	NewTopic     bool              `json:"newTopic"`
+	Configs      map[string]string `json:"configs,omitempty"`
+	ByKey        bool              `json:"byKey"`
+	FromMs       *int64            `json:"fromMs,omitempty"`
+	ToMs         *int64            `json:"toMs,omitempty"`
+	Records      int64             `json:"records"`
+	Earlier      int64             `json:"writtenEarlier"`
+	Written      int64             `json:"written"`
+	Applied      bool              `json:"applied"`
+	Complete     bool              `json:"complete"`
+	NewerOffsets int64             `json:"newerOffsets,omitempty"`
 }
 
 func (r *replayRun) printSources(s *selection, status copytopic.ReplayStatus) {
@@ -45,7 +46,7 @@ func (r *replayRun) printSources(s *selection, status copytopic.ReplayStatus) {
 				numFmt.Count(source.Records, "record"), source.Start, source.End-1)
 		}
 	}
-	if status.Selected == 0 {
+	if status.Selected == 0 && status.Generation == 0 {
 		s.explainEmptyRange(s.targets)
 	}
 }
@@ -54,7 +55,8 @@ func (r *replayRun) emitResult(s copytopic.ReplayStatus, applied, failed bool) {
 	result := replayResult{Type: "replay", Topic: r.flags.as, Partitions: s.Partitions,
 		NewTopic: s.NewTopic && s.Selected > 0, Configs: map[string]string{}, ByKey: len(s.ByKey) > 0, FromMs: s.FromMs,
 		ToMs: s.ToMs, Records: s.Selected, Earlier: s.Earlier, Written: s.Written, Applied: applied,
-		Complete: !failed && s.Earlier+s.Written == s.Selected && len(r.printOmitted()) == 0}
+		Complete:     !failed && s.Earlier+s.Written == s.Selected && len(r.printOmitted()) == 0,
+		NewerOffsets: r.newerOffsets(s)}
 	s.NewConfigs.ApplyTo(result.Configs)
 	_ = r.emitSummary(result) // r.Stdout records write errors
 }
@@ -68,6 +70,8 @@ func (r *replayRun) printRefusedAsPartial(s copytopic.ReplayStatus) {
 	switch {
 	case r.live.incomplete:
 		advice = "try again when the cluster can serve it, or leave out that part with --partition, --from or --to"
+	case s.HeldBack && s.Partial == "":
+		advice = "--catch-up continues it"
 	case s.Earlier+s.Lost == s.Selected && s.Resumed:
 		advice = fmt.Sprintf("earlier runs have written %s; %s writes all that the source has now, including those",
 			numFmt.Count(s.Earlier, "record"), r.againFlag())
@@ -90,18 +94,34 @@ func (r *replayRun) printResult(s copytopic.ReplayStatus, failure error) {
 	} else if failure == nil {
 		r.printResultText(s)
 	}
+	r.printOmitted()
+	switch n := r.newerOffsets(s); {
+	case failure != nil:
+	case n > 0:
+		r.Env.Advise("the source has %s that this replay does not include; to write only the selected records among "+
+			"them, add --catch-up", numFmt.Count(n, "newer offset"))
+	case s.HeldBack && !s.Resumed:
+		r.Env.Advise("to write the records that were held back, run the command with --catch-up when the transaction " +
+			"has ended")
+	}
 }
 
 func (r *replayRun) printResultText(s copytopic.ReplayStatus) {
 	w, topic := r.Env.Stdout, r.flags.as
 	remaining := s.Selected - s.Earlier - s.Lost
 	switch {
+	case s.Generation > 0 && s.Earlier == s.Selected:
+		fmt.Fprintf(w, "nothing to do: earlier runs have written the selected records to topic %s\n", topic)
+		return
 	case s.Selected == 0:
 		fmt.Fprintln(w, "no records are selected, so there is nothing to replay")
 		return
 	case remaining == 0 && s.Lost > 0:
 		fmt.Fprintf(w, "nothing more can be written: topic %s has %s of the selection\n", topic,
 			numFmt.Count(s.Earlier, "record"))
+		return
+	case remaining == 0 && r.newerOffsets(s) > 0: // --again would be the wrong advice
+		fmt.Fprintf(w, "nothing to do: earlier runs have written %s to topic %s\n", numFmt.Count(s.Earlier, "record"), topic)
 		return
 	case remaining == 0:
 		fmt.Fprintf(w, "nothing to do: earlier runs have written %s to topic %s; to write them again, pass %s\n",

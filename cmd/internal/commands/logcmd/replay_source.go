@@ -173,6 +173,17 @@ func (s *selection) isCompacted(t target.Target) bool {
 	return s.configOf(t).CleanupPolicy.Compact()
 }
 
+// readableEnd returns the offset at which a search of a partition ends, or 0 if it cannot be read.
+func (s *selection) readableEnd(t target.Target) (end int64) {
+	if t.Source != nil {
+		end = t.Source.Info().ReadableEnd(s.wanted.Committed)
+	} else if log, err := target.OpenLog(s.FS, t, s.configOf(t)); err == nil { // the search reports the error
+		defer log.Close()
+		end = log.EndOffset()
+	}
+	return min(end, *cmp.Or(s.wanted.ToOffset, &end))
+}
+
 func (r *replayRun) describeSelection(s *selection) copytopic.Selection {
 	wanted := s.wanted
 	d := copytopic.Selection{FromMs: wanted.FromTime, ToMs: wanted.ToTime, Partitions: map[string]int32{},
@@ -183,8 +194,13 @@ func (r *replayRun) describeSelection(s *selection) copytopic.Selection {
 		d.Compacted = d.Compacted && s.isCompacted(partitions[0])
 		for _, t := range partitions {
 			id := r.topicID(t).String()
-			d.Sources = append(d.Sources, copytopic.ReplaySource{Topic: t.Topic, Partition: t.Partition, TopicID: id})
-			names = append(names, t.Name()+" "+id)
+			d.Sources = append(d.Sources,
+				copytopic.ReplaySource{Topic: t.Topic, Partition: t.Partition, TopicID: id, End: s.readableEnd(t)})
+			name := t.Name()
+			if len(partitions) == int(d.Partitions[t.Topic]) { // a whole topic stays the same if it gets more partitions
+				name = t.Topic
+			}
+			names = append(names, name+" "+id)
 		}
 	}
 	d.Identity = identityOf(sortedSet(names), s.flags.filterIdentity(),
@@ -210,13 +226,16 @@ func (s *selection) readSources(what string, sources []copytopic.ReplaySource,
 	limit := func(wanted inspect.CatOptions, source copytopic.ReplaySource) inspect.CatOptions {
 		if source.End < math.MaxInt64 {
 			wanted.FromOffset, wanted.ToOffset = &source.Start, &source.End
+		} else if source.Start > *cmp.Or(wanted.FromOffset, new(int64)) {
+			wanted.FromOffset = &source.Start
 		}
 		return wanted
 	}
 	var targets []target.Target
 	for _, source := range sources {
 		targets = append(targets, byName[source.Name()])
-		if source.End < math.MaxInt64 { // a cluster predicts only queries that are the same for all partitions
+		// A cluster predicts only queries that are the same for all partitions.
+		if source.Start > 0 || source.End < math.MaxInt64 {
 			inspect.Announce(byName[source.Name()], limit(s.wanted, source), s.registry)
 		}
 	}

@@ -232,16 +232,21 @@ func TestReplayOfAPartialSelection(t *testing.T) {
 	must.Succeed(t, client.BeginTransaction(), client.ProduceSync(t.Context(), open).FirstErr())
 	const flags = "--topic a --as b --apply"
 	s.expect(flags+" --json", 1, `"kind":"open-transaction"`, `"applied":false,"complete":false`)
+	s.expect(flags+" --from 5", 1, "the part that can be read has no selected records")
 	s.expect(flags+" --isolation read_uncommitted", 2, "pass --commit-aborted")
 	if s.exists("b") {
 		t.Fatal("the topic was created")
 	}
-	s.expect(flags+mayBePartial, 0, "wrote 5 records")
+	s.expect(flags+mayBePartial, 0, "wrote 5 records", "with --catch-up")
 	must.Succeed(t, client.EndTransaction(t.Context(), kgo.TryAbort))
-	s.expect(flags, 1, "the selection of the first run was partial")
+	s.expect(flags, 1, "the selection of the first run was partial", "add --catch-up")
 	s.expectRecords("b", want...)
+	later := s.fill("a", 1, 1)
+	s.expect(flags+" --catch-up", 0, "wrote 1 record")
+	s.expect(flags, 0, "nothing to do")
+	s.expectRecords("b", slices.Concat(want, later)...)
 	s.expect("--topic a --as c --apply --isolation read_uncommitted --commit-aborted", 0)
-	s.expectRecords("c", append(want, open)...)
+	s.expectRecords("c", append(want, open, later[0])...)
 }
 
 func TestReplayFromFilesAndBackupsToAnotherCluster(t *testing.T) {
