@@ -15,14 +15,19 @@ import (
 type bookmark struct {
 	begun   int32           // all partitions below this number have been started
 	offsets map[int32]int64 // next offset of each unfinished partition; unset until its timestamp lookup is done
+	// topic tells a search that its topic was deleted and created again. It is the start of the id, or empty.
+	topic string
 }
 
 // maxOpenPartitions limits the unfinished partitions of a list, and so the length of a URL.
 const maxOpenPartitions = 400
 
-// String returns the value of the parameter "next", such as "3_0.120_2.75".
+// String returns the value of the parameter "next", such as "3_0.120_2.75", or "3-5f0c9a1e_0.120" with a topic.
 func (b bookmark) String() string {
 	parts := []string{itoa(int64(b.begun))}
+	if b.topic != "" {
+		parts[0] += "-" + b.topic
+	}
 	for _, id := range slices.Sorted(maps.Keys(b.offsets)) {
 		parts = append(parts, fmt.Sprintf("%d.%d", id, b.offsets[id]))
 	}
@@ -36,11 +41,12 @@ func parseBookmark(text string) (bookmark, error) {
 		return bookmark{}, nil
 	}
 	parts := strings.Split(text, "_")
-	begun, err := strconv.ParseUint(parts[0], 10, 31)
+	number, topic, _ := strings.Cut(parts[0], "-")
+	begun, err := strconv.ParseUint(number, 10, 31)
 	if err != nil || len(parts) > 1+maxOpenPartitions {
 		return bookmark{}, errBookmark
 	}
-	b := bookmark{begun: int32(begun), offsets: map[int32]int64{}}
+	b := bookmark{begun: int32(begun), offsets: map[int32]int64{}, topic: topic}
 	for _, part := range parts[1:] {
 		left, right, _ := strings.Cut(part, ".")
 		id, idErr := strconv.ParseUint(left, 10, 31)
@@ -79,8 +85,8 @@ func (all *topicBookmarks) parse(text string) error {
 }
 
 // add stores positions in a topic, unless a URL has no room for them.
-func (all topicBookmarks) add(topic string, offsets map[int32]int64) (added bool) {
-	b := bookmark{begun: math.MaxInt32, offsets: maps.Clone(offsets)} // no other partition is to be started
+func (all topicBookmarks) add(topic, id string, offsets map[int32]int64) (added bool) {
+	b := bookmark{begun: math.MaxInt32, offsets: maps.Clone(offsets), topic: id} // no other partition is to be started
 	maps.Copy(b.offsets, all[topic].offsets)
 	extended := maps.Clone(all)
 	extended[topic] = b

@@ -19,19 +19,17 @@ const (
 type transactionWait struct {
 	limit    time.Duration
 	canceled <-chan struct{}
-	deadline time.Time // set by the first wait
+	waited   time.Duration
 }
 
 // untilStable waits for the transactions below the end of a cursor. It reports whether the cursor can advance.
 func (w *transactionWait) untilStable(p Partition, cursor partitionCursor) bool {
-	if w.deadline.IsZero() {
-		w.deadline = time.Now().Add(w.limit)
-	}
-	for p.StableOffset() < cursor.End && time.Now().Before(w.deadline) {
+	for p.StableOffset() < cursor.End && w.waited < w.limit {
 		select {
 		case <-w.canceled:
 			return false
 		case <-time.After(transactionPollInterval):
+			w.waited += transactionPollInterval
 		}
 	}
 	return p.StableOffset() > cursor.Next

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"tidemark/internal/cluster/noderpc"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 	"tidemark/test/harness/must"
@@ -116,6 +118,35 @@ func TestRetryCoversAllSkippedTopics(t *testing.T) {
 	}
 	logs["b"][0] = few
 	runSearch(t, s, click(t, page, "Retry the skipped parts"), "is complete", "covered 4 topics, and found 403 records")
+}
+
+// siteOfReplica is node 1, which has the only partition of the topic t. The metadata comes from the pointer.
+func siteOfReplica(t *testing.T, log *commitlog.Reader, partition *metadata.PartitionRecord) *Site {
+	o := nodeOf(log).options(1)
+	o.Image = func() *metadata.Image {
+		delta := metadata.NewDelta(metadata.NewImage())
+		must.Succeed(t, delta.Replay(metadata.Record{Body: &metadata.TopicRecord{Name: "t", TopicID: partition.TopicID}}))
+		must.Succeed(t, delta.Replay(metadata.Record{Body: partition}))
+		return delta.Image()
+	}
+	return NewSite(o)
+}
+
+func TestSearchOfAFollowerIsNotComplete(t *testing.T) {
+	partition := &metadata.PartitionRecord{TopicID: kafka.UUID{1}, Replicas: []int32{1}, ISR: []int32{1}, Leader: -1}
+	s := siteOfReplica(t, &newLog(t, 3).Reader, partition)
+	runSearch(t, s, "topic=t&text=value", "broker 1, which is not the leader", "-is complete")
+	partition.Leader = 1
+	runSearch(t, s, "topic=t&text=value", "is complete")
+}
+
+func TestSearchNoticesThatItsTopicWasCreatedAgain(t *testing.T) {
+	partition := &metadata.PartitionRecord{TopicID: kafka.UUID{1}, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1}
+	s := siteOfReplica(t, &newLog(t, 2*scriptRecords).Reader, partition)
+	next := click(t, visit(t, s, "topic=t&text=value", 200), "Continue")
+	runSearch(t, s, next, "is complete")
+	partition.TopicID[0]++
+	runSearch(t, s, next, "was deleted during the search", "-is complete")
 }
 
 // otherBroker answers like Kafka, or like a release that knows all requests but the search.

@@ -144,7 +144,7 @@ func TestGroupsShowTheirOldestUnreadRecord(t *testing.T) {
 	must.Succeed(t, log.SetStartOffset(3))
 	n := nodeOf(&log.Reader)
 	n.positions = []Position{{"billing", 0, 2}}
-	visit(t, n.site(), "topic=t", 200, "<th>Oldest unread record</th>", ">2026-09-21 14:13:23</a>", "1 deleted unread")
+	visit(t, n.site(), "topic=t", 200, "<th>Next unread record</th>", ">2026-09-21 14:13:23</a>", "1 deleted unread")
 }
 
 func TestLookupStepsHaveExactTimesOnOtherDays(t *testing.T) {

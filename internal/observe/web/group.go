@@ -184,7 +184,7 @@ func (c *console) offsetTable(g groupSummary) *table[offsetRow] {
 			{title: "Partition", kind: numberColumn}, {title: "Offset", kind: numberColumn},
 			{title: "High watermark", kind: numberColumn},
 			{"Lag in records", "lag", numberColumn, by(func(r groupPartition) int64 { return r.lag.Records })},
-			{"Oldest unread", "age", numberColumn, func(a, b groupPartition) int { return compareLags(a.lag, b.lag, c.AtMs) }},
+			{"Next unread", "age", numberColumn, func(a, b groupPartition) int { return compareLags(a.lag, b.lag, c.AtMs) }},
 			{title: "Committed", kind: numberColumn}, {title: "Member"},
 		}}
 	return newTable(c.view, spec, c.partitionsOf(g), func(r groupPartition) offsetRow { return c.offsetRow(g.ID, r) })

@@ -82,7 +82,7 @@ func (c *console) groupSpec() tableSpec[groupSummary] {
 			{"Type", "type", textColumn, by(func(g groupSummary) string { return g.Kind })},
 			{"Members", "members", numberColumn, by(func(g groupSummary) int { return len(g.Members) })},
 			{"Lag in records", "lag", numberColumn, by(func(g groupSummary) int64 { return g.lag.Records })},
-			{"Oldest unread", "age", numberColumn, func(a, b groupSummary) int { return compareLags(a.lag, b.lag, c.AtMs) }},
+			{"Next unread", "age", numberColumn, func(a, b groupSummary) int { return compareLags(a.lag, b.lag, c.AtMs) }},
 			{"Coordinator", "coordinator", numberColumn, by(func(g groupSummary) int32 { return g.Coordinator })},
 		}}
 }

@@ -106,7 +106,7 @@ func (l *listing) step(ctx context.Context, starts map[int32]int64, rows int) {
 		}
 	}
 	maps.Copy(l.Cursors, result.Cursors)
-	maps.Copy(l.outOfSync, result.outOfSync)
+	maps.Copy(l.behind, result.behind)
 	for id, cursor := range result.Cursors {
 		l.after.offsets[id] = cursor.Next
 		if cursor.Held {

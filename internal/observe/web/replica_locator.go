@@ -90,6 +90,14 @@ func (s *Site) locate(ctx context.Context, topic string, partition int64) (*repl
 	return w, nil
 }
 
+// shortID is empty if the metadata lacks the topic.
+func (w *replicaLocator) shortID() string {
+	if w.topic == nil {
+		return ""
+	}
+	return fmt.Sprintf("%x", w.topic.ID[:4])
+}
+
 func (w *replicaLocator) clone() *replicaLocator {
 	other := *w
 	other.replies = maps.Clone(w.replies)
@@ -128,6 +136,14 @@ func (w *replicaLocator) rank(broker, id int32) replicaRank {
 		return inSync
 	}
 	return outOfSync
+}
+
+// whyBehind completes a sentence about a broker whose replica does not lead.
+func (r replicaRank) whyBehind() string {
+	if r == outOfSync {
+		return ", which is not in sync"
+	}
+	return ", which is not the leader"
 }
 
 // candidates returns the brokers that may have a partition, this node first.
@@ -229,8 +245,8 @@ func noResponse(broker int32, err error) string {
 
 // Formats for [partitionsByReason.sentences].
 const (
-	noBrokerFormat  = "No broker can show %s: %s."
-	outOfSyncFormat = "The newest records of %s may be missing: they come from broker %s, which is not in sync."
+	noBrokerFormat = "No broker can show %s: %s."
+	behindFormat   = "The newest records of %s may be missing: they come from broker %s."
 )
 
 // partitionsByReason groups partitions that share a message.

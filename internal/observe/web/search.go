@@ -102,7 +102,13 @@ func (s *search) readTopic(ctx context.Context, limits listLimits) error {
 	if err != nil {
 		return err
 	}
+	if v.next.topic != "" && v.next.topic != locator.shortID() {
+		s.skip(fmt.Sprintf("The topic %s was deleted during the search, and created again.", v.topic))
+		s.nextTopic()
+		return nil
+	}
 	l := v.listRecords(ctx, locator, v.span(), limits)
+	l.after.topic = locator.shortID()
 	s.collect(l)
 	switch {
 	case l.unfinished() > 0: // the topic has more to read
@@ -134,7 +140,7 @@ func (s *search) nextTopic() {
 
 // postpone leaves some partitions of the current topic to a retry.
 func (s *search) postpone(offsets map[int32]int64, reasons []string) {
-	if s.skipped.add(s.names[s.done], offsets) {
+	if s.skipped.add(s.names[s.done], s.after.topic, offsets) {
 		s.reasons = atMost(append(s.reasons, reasons...), maxRows)
 	} else {
 		s.skip(reasons...)

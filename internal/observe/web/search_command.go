@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/hex"
 	"math"
+	"slices"
+	"strings"
 	"time"
 
 	"tidemark/internal/cluster/suggestion"
@@ -19,7 +21,7 @@ type searchCommand struct {
 }
 
 func (s *Site) searchCommand(ctx context.Context, v *view) *searchCommand {
-	server, secured := suggestion.BootstrapServer(s.o.Image().Brokers())
+	server, secured := s.bootstrapServer()
 	command := shell.Tidemark("log cat").Flag("--bootstrap-server", server)
 	for _, topic := range v.topicPatterns() {
 		command = command.Flag("--topic", topic)
@@ -35,10 +37,24 @@ func (s *Site) searchCommand(ctx context.Context, v *view) *searchCommand {
 	}
 	_, noSchemas := s.locate(ctx, schemas.Topic, 0)
 	command = v.terms.addFlags(command, noSchemas == nil && v.terms.needSchemas())
-	if printable.Line(string(command)) != string(command) {
+	if !canBeCopied(string(command)) {
 		command = ""
 	}
 	return &searchCommand{command, secured}
+}
+
+// bootstrapServer prefers the node that serves the page, because the metadata can list a failed broker as active.
+func (s *Site) bootstrapServer() (address string, secured bool) {
+	brokers := slices.Collect(s.o.Image().Brokers())
+	if own := s.o.Image().Broker(s.o.Mux.Self()); own != nil {
+		brokers = slices.Insert(brokers, 0, own)
+	}
+	return suggestion.BootstrapServer(slices.Values(brokers))
+}
+
+// canBeCopied is false for a no-break space too, which browsers copy as an ordinary one.
+func canBeCopied(text string) bool {
+	return printable.Line(text) == text && !strings.ContainsRune(text, '\u00a0')
 }
 
 // timeFlag never returns a plain number, which "log cat" may take for an offset.
@@ -57,7 +73,7 @@ func (t terms) addFlags(c shell.Command, decodes bool) shell.Command {
 	case t.KeyEquals == "":
 	case t.KeyFormat == keyHex:
 		c = c.Flag("--key-hex", t.KeyEquals)
-	case t.KeyFormat == keyText && (decodes || printable.Line(t.KeyEquals) != t.KeyEquals):
+	case t.KeyFormat == keyText && (decodes || !canBeCopied(t.KeyEquals)):
 		// With --decode, --key-equals would also match decoded keys.
 		c = c.Flag("--key-hex", hex.EncodeToString([]byte(t.KeyEquals)))
 	default:

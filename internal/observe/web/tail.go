@@ -118,7 +118,7 @@ func (t *tail) advance(ctx context.Context, locator *replicaLocator) (event tail
 	}
 	t.next, t.waits = starts, waits
 	if len(starts) <= maxOpenPartitions {
-		event.id = bookmark{slices.Max(locator.ids) + 1, starts}.String()
+		event.id = bookmark{begun: slices.Max(locator.ids) + 1, offsets: starts}.String()
 	}
 	event.Rows = t.present(g.Rows)
 	event.Skipped = max(event.Skipped-int64(len(g.Rows)), 0)
