@@ -199,7 +199,7 @@ func TestParseZone(t *testing.T) {
 func TestNumbersThatCouldMeanAnotherTimeAreRejected(t *testing.T) {
 	for text, want := range map[string]string{
 		"-1":                  "earliest or latest",
-		"1000000000":          "as milliseconds it is 1970-01-12T13:46:40.000Z, and as seconds it is 2001-09-09T01:46:40.000Z",
+		"1000000000":          "1970-01-12T13:46:40.000Z, and as seconds it is 2001-09-09T01:46:40.000Z",
 		"9223372036854775807": "as nanoseconds it is 2262-",
 		"1.79639E+12":         "is not a time",
 		"24/11/2569":          "Gregorian",

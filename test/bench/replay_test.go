@@ -180,7 +180,8 @@ func (r *replayRun) wholeTopic(size, records int64) string {
 }
 
 func (r *replayRun) command(words string, args ...string) *exec.Cmd {
-	return exec.Command(proc.Tidemark(r.b), append(append(strings.Fields(words), args...), "--bootstrap-server", r.addr)...)
+	args = append(strings.Fields(words), args...)
+	return exec.Command(proc.Tidemark(r.b), append(args, "--bootstrap-server", r.addr)...)
 }
 
 // countLines runs a command, and counts the records in its output.

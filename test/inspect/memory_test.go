@@ -142,7 +142,8 @@ func TestMemoryOfRebuiltIndexes(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			return inspect.Cat(fsys, at, cfg, inspect.CatOptions{Conditions: inspect.Conditions{Keys: []*inspect.Term{keys}}}, nil)
+			byKey := inspect.Conditions{Keys: []*inspect.Term{keys}}
+			return inspect.Cat(fsys, at, cfg, inspect.CatOptions{Conditions: byKey}, nil)
 		},
 		"cat of a span": func() error {
 			return inspect.Cat(fsys, at, cfg, inspect.CatOptions{Range: inspect.Range{FromTime: &late}}, nil)

@@ -187,7 +187,8 @@ func quietScan(r Range) scan.Options {
 }
 
 // largestTimestampBefore returns the largest timestamp of the data records below an offset, or -1. It uses only the
-// isolation and the usage of o. The last records usually have that timestamp, or let the indexes skip most of the others.
+// isolation and the usage of o. The last records usually have that timestamp, or let the indexes skip most of the
+// others.
 func largestTimestampBefore(fsys vfs.FS, t target.Target, cfg commitlog.Config, end int64, o CatOptions,
 ) (int64, error) {
 	const lastOffsets = 64

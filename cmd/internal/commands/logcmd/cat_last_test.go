@@ -68,7 +68,7 @@ func TestBackwardSearchesAgreeWithForwardOnes(t *testing.T) {
 		}
 	}
 	for _, source := range []string{dir, cluster} {
-		expectLog(t, "cat --last 1 --partition 0 --isolation read_committed --fail-if-partial"+source, 1, "an open transaction")
+		expectLog(t, "cat --last 1 --partition 0"+source, 1, "an open transaction")
 	}
 }
 

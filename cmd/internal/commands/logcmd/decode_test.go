@@ -85,7 +85,8 @@ func TestCatDecodes(t *testing.T) {
 	if strings.Count(out, "\n") != 1 {
 		t.Errorf("want one record, got\n%s", out)
 	}
-	expectLog(t, "cat --decode --json --topic shop "+dir, 0, `"format":"PROTOBUF","json":{"item_name":"header","size":"SMALL"}`)
+	expectLog(t, "cat --decode --json --topic shop "+dir, 0,
+		`"format":"PROTOBUF","json":{"item_name":"header","size":"SMALL"}`)
 	expectLog(t, "cat --decode "+dir+"/mixed-0", 0, "\"text\"\tplain\n", "0x000000010009", "no schema has the id 256")
 	expectLog(t, "cat --decode --format hex "+dir, 2, "cannot be combined with --decode")
 

@@ -123,7 +123,8 @@ func (k *keySearch) addTopic(s partitionScan, samples []inspect.SampledKey) {
 	}
 }
 
-// sample reads records from the first partition of a topic that has keys. A search that decodes samples every partition.
+// sample reads records from the first partition of a topic that has keys. A search that decodes samples every
+// partition.
 func (k *keySearch) sample(partitions []partitionScan) (all []inspect.SampledKey) {
 	tried := 0
 	for _, s := range partitions {

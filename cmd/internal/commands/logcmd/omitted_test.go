@@ -65,7 +65,8 @@ func TestEveryCommandNamesPartitionsOnOtherBrokers(t *testing.T) {
 			t.Errorf("%s: status %d\n%.300s\n%s", command, status, out, errs)
 		}
 	}
-	if out := expectLog(t, "cat --json --topic copies "+n1+mayBePartial, 0, onOtherBrokers); strings.Contains(out, "omit") {
+	out := expectLog(t, "cat --json --topic copies "+n1+mayBePartial, 0, onOtherBrokers)
+	if strings.Contains(out, "omit") {
 		t.Errorf("a script that visits each broker gets %s", out)
 	}
 	if out, _, _ := callLog(t, "report --topic copies -o -", n1); !strings.Contains(out, onOtherBrokers) {

@@ -49,7 +49,8 @@ func (o *options) addSelectionFlags(c *cobra.Command, s *selectionFlags) {
 	f.Func("key-hex", "only records whose key has exactly these `BYTES`, such as 00c8", setKeyOnce(&s.keyHex))
 	f.StringArrayVar(&s.keys, "key", nil, "only records whose key matches this `REGEXP`")
 	f.StringArrayVar(&s.greps, "grep", nil, "only records whose key, value or headers match this `REGEXP`")
-	f.StringArrayVar(&s.headers, "header", nil, "only records with exactly this header: `NAME=VALUE`, or NAME for any value")
+	f.StringArrayVar(&s.headers, "header", nil,
+		"only records with exactly this header: `NAME=VALUE`, or NAME for any value")
 	f.Func("producer", "only records with one of these producer `IDS`; -1 stands for none", s.setProducers)
 	f.BoolVar(&s.invert, "invert", false, "select the records of the range that do not match the filters")
 	f.StringVar(&s.isolation, "isolation", readCommitted, readCommitted+" or "+readUncommitted)

@@ -252,7 +252,8 @@ func TestRangeThatCompactionHasPassedIsPartial(t *testing.T) {
 			l.rollAndIndex()
 			l.compact()
 		}
-		l.append(0, record.None, record.Record{Key: fmt.Append(nil, i%10), Value: []byte("v"), Timestamp: searchEpoch + 1000*i})
+		l.append(0, record.None, record.Record{Key: fmt.Append(nil, i%10), Value: []byte("v"),
+			Timestamp: searchEpoch + 1000*i})
 	}
 	must.Succeed(t, l.log.Close())
 	at := func(second int64) string { return human.FormatTime(searchEpoch+1000*second, time.UTC) }
@@ -291,7 +292,8 @@ func TestCompactedRangeBeforeAMarkerIsPartial(t *testing.T) {
 	must.Succeed(t, l.log.Close())
 	alone := t.TempDir() + "/orders-0"
 	must.Succeed(t, os.CopyFS(alone, os.DirFS(n.dir+"/orders-0")))
-	expectOmitted(t, "compacted", "may have passed", fmt.Sprint("cat --from ", searchEpoch, " --to ", searchEpoch+1), alone)
+	expectOmitted(t, "compacted", "may have passed", fmt.Sprint("cat --from ", searchEpoch, " --to ", searchEpoch+1),
+		alone)
 }
 
 func TestAbortedRecordMakesNoOtherLate(t *testing.T) {

@@ -15,7 +15,8 @@ func EarliestCompleteEnd(ctx context.Context, log *commitlog.Reader, cleanedTo i
 	// The last records usually have the largest timestamp, which lets the indexes skip the others.
 	const lastOffsets = 64
 	end := min(cleanedTo, log.EndOffset())
-	for _, s := range []Search{{Filter: filter.Offsets(end-lastOffsets, end)}, {Filter: filter.Offsets(0, end-lastOffsets)}} {
+	for _, offsets := range []filter.Filter{filter.Offsets(end-lastOffsets, end), filter.Offsets(0, end-lastOffsets)} {
+		s := Search{Filter: offsets}
 		s.Earliest = ms
 		s.SkipMarkers = true
 		err := s.Run(ctx, log, func(_ *commitlog.Batch, r *record.Record) bool {
