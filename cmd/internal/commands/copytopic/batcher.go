@@ -30,9 +30,9 @@ var (
 // batcher turns the batches of a source into those for the target. It keeps their boundaries, so that a lookup reads
 // as much in the target as in the source, and avoids compressing them again.
 type batcher struct {
-	offsets  offsetRange // the records outside it are dropped
-	omitted  offsetSet   // so are these
-	maxBytes int         // of a batch in the target
+	offsets  offsetRange     // the records outside it are dropped
+	starts   producerOffsets // so are those before their producer's offset
+	maxBytes int             // of a batch in the target
 	sizes    batchSizes
 	// emit receives the batches in order. The data of a stored batch is valid only during the call.
 	emit func(batch) error
@@ -42,7 +42,7 @@ type batcher struct {
 }
 
 func (b *batcher) add(in fetchedBatch) error {
-	if in.IsControl() || in.Count == 0 {
+	if in.IsControl() || in.Count == 0 || in.LastOffset < b.starts.of(in.ProducerID) {
 		return nil
 	}
 	if b.isSmall(in) {
@@ -84,7 +84,7 @@ func NeedsOnlyHeader(h *record.Header) bool {
 func (b *batcher) canReuse(in fetchedBatch) bool {
 	return NeedsOnlyHeader(&in.Header) && in.selected == nil &&
 		b.offsets.start <= in.BaseOffset && in.LastOffset < b.offsets.end &&
-		(len(in.data) <= b.maxBytes || in.Count == 1) && !b.omitted.overlaps(in.BaseOffset, in.LastOffset)
+		(len(in.data) <= b.maxBytes || in.Count == 1) && b.starts.of(in.ProducerID) <= in.BaseOffset
 }
 
 // encode keeps the codec of the source.
@@ -92,7 +92,13 @@ func (b *batcher) encode(in fetchedBatch) error {
 	if err := b.flushBefore(in.Codec()); err != nil {
 		return err
 	}
-	return in.eachSelected(func(r *record.Record) error { return b.encodeRecord(r, in.Codec()) })
+	start := b.starts.of(in.ProducerID)
+	return in.eachSelected(func(r *record.Record) error {
+		if r.Offset < start {
+			return nil
+		}
+		return b.encodeRecord(r, in.Codec())
+	})
 }
 
 // flushBefore ends the current batch, unless records with that codec should be merged into it.
@@ -106,7 +112,7 @@ func (b *batcher) flushBefore(codec record.Codec) error {
 
 // encodeRecord gives a record above the limit the highest level, because it is accepted only if it compresses well.
 func (b *batcher) encodeRecord(r *record.Record, codec record.Codec) error {
-	if r.Offset < b.offsets.start || r.Offset >= b.offsets.end || b.omitted.overlaps(r.Offset, r.Offset) {
+	if r.Offset < b.offsets.start || r.Offset >= b.offsets.end {
 		return nil
 	}
 	size, limit := MaxSize(r), min(b.maxBytes, maxEncodedBytes)-record.HeaderSize

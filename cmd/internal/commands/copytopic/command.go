@@ -74,7 +74,7 @@ type options struct {
 	topicID, checkpointFile        string
 	appends, json                  bool
 	startOffsets                   map[string]int64 // by partition
-	skipOffsets                    []string
+	producerOffsets                []string
 	newTimestamps, allowsDeletion  bool
 	timeout                        time.Duration
 }
@@ -112,8 +112,8 @@ func Command(env *cli.Env) *cobra.Command {
 	f.StringToInt64Var(&o.startOffsets, "start-offsets", nil,
 		"skip the records of the source before these offsets, given as `PARTITION=OFFSET,...`")
 	f.Lookup("start-offsets").DefValue = ""
-	f.StringSliceVar(&o.skipOffsets, "skip-offsets", nil,
-		"skip these offsets of the source, given as `PARTITION=FIRST-LAST,...`")
+	f.StringSliceVar(&o.producerOffsets, "producer-offsets", nil,
+		"skip each producer's records before its offset, given as `PARTITION[:PRODUCER]=OFFSET,...`")
 	f.BoolVar(&o.newTimestamps, "new-timestamps", false, "let a target with LogAppendTime replace the timestamps")
 	f.BoolVar(&o.allowsDeletion, "allow-deletion", false, "let the target's retention or compaction delete copied records")
 	f.StringVar(&o.checkpointFile, "checkpoint-file", "", "keep the progress in this `file`, not in the target cluster")
@@ -218,6 +218,9 @@ func (c *copier) copyTopic(ctx context.Context) (complete bool) {
 	}
 	for _, p := range c.partitions {
 		c.report(p)
+	}
+	if len(c.producerOffsets) > 0 {
+		c.env.Advise("each producer's records before its offset in --producer-offsets are skipped")
 	}
 	unconfirmed := slices.IndexFunc(c.partitions, func(p *partition) bool { return p.unconfirmed })
 	copiedAll := err == nil && unconfirmed < 0

@@ -121,7 +121,7 @@ func (c *copier) surveySource(ctx context.Context, needs targetconfig.Needs) (al
 		}
 		q := queryFor(offsets)
 		q.Committed = !p.Uncommitted
-		err = s.read(log, q, &batcher{offsets: offsets, omitted: p.omitted, maxBytes: c.maxBytes, sizes: pipelinedSizes})
+		err = s.read(log, q, &batcher{offsets: offsets, starts: p.starts, maxBytes: c.maxBytes, sizes: pipelinedSizes})
 		// The copy ends at the same offset, and says how to go on.
 		if err != nil && !errors.Is(err, kerr.CorruptMessage) && !errors.Is(err, clusterlog.ErrNoRecords) &&
 			!errors.Is(err, clusterlog.ErrPossibleGap) {

@@ -52,7 +52,7 @@ func TestTargetConfigsAreChecked(t *testing.T) {
 		"archive":                  {source: archive, ages: ages{month, 0}, fix: archive},
 		"deletion is allowed":      {source: archive, ages: ages{month}, flags: "--allow-deletion"},
 		"old records are skipped":  {source: archive, ages: ages{month, 0}, flags: "--start-offsets 0=1"},
-		"old records are omitted":  {source: archive, ages: ages{month, 0}, flags: "--skip-offsets 0=0"},
+		"old records are omitted":  {source: archive, ages: ages{month, 0}, flags: "--producer-offsets 0=1"},
 		"new records are skipped":  {source: archive, ages: ages{0, month}, flags: "--start-offsets 0=1", fix: archive},
 		"a new record comes first": {source: archive, ages: ages{0, month}},
 		"equal retention":          {ages: ages{7*24*time.Hour - 30*time.Minute}},
@@ -126,11 +126,18 @@ func TestReadOnlySourceHasNoRetention(t *testing.T) {
 	f.fails("--from "+b.Addresses()[0], "--add-config retention.ms=-1")
 }
 
-func TestSkipOffsets(t *testing.T) {
+func TestProducerOffsets(t *testing.T) {
 	f := newFixture(t, nil)
-	want := f.fill()
-	f.fails("--skip-offsets 0=3-1", "is not valid")
-	f.fails("--skip-offsets 2=1", "no partition 2")
-	f.succeeds("--start-offsets 0=1 --skip-offsets 0=4,0=2-3,1=0-9", "offsets 2 to 4 are skipped")
-	f.expectTarget(want[1], want[5])
+	must.Succeed(t, f.CreateTopic(t.Context(), "mixed", 2, nil))
+	clients := []*kgo.Client{f.client(), f.client(), f.client(kgo.DisableIdempotentWrite())}
+	var all []*kgo.Record
+	for i := range 9 {
+		all = append(all, &kgo.Record{Topic: "mixed", Value: fmt.Append(nil, i)})
+		f.produce(clients[i%3], all[i])
+	}
+	f.fails("--topic mixed --producer-offsets 0:x=1", "is not valid")
+	f.fails("--topic mixed --producer-offsets 2=1", "no partition 2")
+	f.succeeds(fmt.Sprintf("--topic mixed --start-offsets 0=1 --producer-offsets 0=4,0:%d=0,0:%d=5", all[0].ProducerID,
+		all[1].ProducerID), "in --producer-offsets are skipped")
+	f.expectTarget(all[3], all[5], all[6], all[7], all[8])
 }

@@ -52,7 +52,7 @@ type partition struct {
 	first   int64       // the offset in the source at which the first run began, or else the log start offset
 	end     int64       // end offset in the source, exclusive
 	skipped offsetRange // offsets skipped by --start-offsets
-	omitted offsetSet   // offsets skipped by --skip-offsets
+	starts  producerOffsets
 	// ahead is the number of records from Next on that the target has already. Records includes them.
 	ahead int64
 
@@ -123,7 +123,7 @@ func (w *writer) copyPartition(ctx context.Context, p *partition, end int64) err
 		p.Producer = &created
 	}
 	win := &window{writer: w, partition: p}
-	b := &batcher{offsets: offsetRange{p.Next, end}, omitted: p.omitted, maxBytes: w.maxBytes, sizes: pipelinedSizes,
+	b := &batcher{offsets: offsetRange{p.Next, end}, starts: p.starts, maxBytes: w.maxBytes, sizes: pipelinedSizes,
 		emit: func(b batch) error { return win.add(ctx, b) }}
 	if !p.Producer.idempotent() {
 		b.sizes = serialSizes

@@ -40,7 +40,7 @@ func (c *copier) plan(ctx context.Context) error {
 	if err := c.applyStartOffsets(); err != nil {
 		return err
 	}
-	if err := c.applySkipOffsets(); err != nil {
+	if err := c.applyProducerOffsets(); err != nil {
 		return err
 	}
 	return c.checkConfigs(ctx)

@@ -67,9 +67,6 @@ func (c *copier) report(p *partition) {
 	if !p.skipped.empty() {
 		c.env.Advise("%s: source %v are skipped because of --start-offsets", name, p.skipped)
 	}
-	for _, omitted := range p.omitted {
-		c.env.Advise("%s: source %v are skipped because of --skip-offsets", name, omitted)
-	}
 	if unstable := (offsetRange{p.end, r.EndOffset}); !unstable.empty() {
 		c.env.Advise("%s: source %v are skipped because a transaction is open", name, unstable)
 	}

@@ -2,6 +2,8 @@ package topicrestore
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"tidemark/internal/human"
@@ -23,13 +25,18 @@ const (
 // adviseNewerRecords prints how to add the records that the restore point lacks from the directories of the deleted
 // topic. The command leaves out the restored records, so it duplicates none.
 func (r *topicRestore) adviseNewerRecords() {
-	var starts, skips []string
+	var starts, producers []string
 	for i, c := range r.continuations {
-		if c.start > 0 {
-			starts = append(starts, fmt.Sprintf("%d=%d", i, c.start))
+		start := c.others
+		for _, id := range slices.Sorted(maps.Keys(c.byProducer)) {
+			start = min(start, c.byProducer[id])
+			producers = append(producers, fmt.Sprintf("%d:%d=%d", i, id, c.byProducer[id]))
 		}
-		for _, restored := range c.restored {
-			skips = append(skips, fmt.Sprintf("%d=%d-%d", i, restored.start, restored.end-1))
+		if start < c.others {
+			producers = append(producers, fmt.Sprintf("%d=%d", i, c.others))
+		}
+		if start > 0 {
+			starts = append(starts, fmt.Sprintf("%d=%d", i, start))
 		}
 	}
 	command := r.Connection.Command("copy-topic", r.Settings).Flag("--from", "127.0.0.1:9192").Flag("--topic", r.Topic)
@@ -43,8 +50,8 @@ func (r *topicRestore) adviseNewerRecords() {
 	if starts != nil {
 		command = command.Flag("--start-offsets", strings.Join(starts, ","))
 	}
-	if skips != nil {
-		command = command.Flag("--skip-offsets", strings.Join(skips, ","))
+	if producers != nil {
+		command = command.Flag("--producer-offsets", strings.Join(producers, ","))
 	}
 	r.warn(warning("newer-records", "records that were written in the %s since the restore point are not restored. If "+
 		"the brokers still have the directories %s-*-delete, save them now, serve them with tidemark serve --read-only "+

@@ -288,9 +288,15 @@ func TestAdviceIncludesAnOpenTransaction(t *testing.T) {
 	c := f.Client(kgo.TransactionalID("shop"), kgo.DefaultProduceTopic("orders"))
 	f.Produce("orders", &kgo.Record{Partition: 1})
 	must.Succeed(t, c.BeginTransaction(), c.ProduceSync(t.Context(), &kgo.Record{}, &kgo.Record{Partition: 1}).FirstErr())
-	f.Produce("orders", &kgo.Record{})
+	for range 3 { // the command does not grow with the number of batches
+		must.Succeed(t, c.ProduceSync(t.Context(), &kgo.Record{}).FirstErr())
+		f.Produce("orders", &kgo.Record{})
+	}
+	id, _, err := c.ProducerID(t.Context())
+	must.Succeed(t, err)
 	f.BackUp()
-	f.Restore(1, "--topic orders --as old", "--as old --append --start-offsets 1=1 --skip-offsets 0=1-1\n")
+	f.Restore(1, "--topic orders --as old",
+		fmt.Sprintf("--as old --append --start-offsets 1=1 --producer-offsets 0:%d=0,0=7\n", id))
 }
 
 func TestRecordThatFitsOnlyCompressed(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"math"
 	"slices"
 
@@ -23,11 +24,12 @@ type survey struct {
 	exact   bool // all batches are decompressed
 	aborted scan.AbortedBatches
 	ahead   []*GroupOffset // the offsets that the read has not reached yet
-	// open has, by producer, the batches of an aborted transaction whose marker has not followed. The source may have
-	// committed it after the point.
-	open map[int64][]offsetRange
-	// late has the offsets that followed the point while a transaction was being completed. The point lacks their records.
-	late []offsetRange
+	// open has, by producer, the first offset of an aborted transaction whose marker has not followed. The source may
+	// have committed it after the point.
+	open map[int64]int64
+	// completed has, by producer, the end of the records that followed the point and were added to it to complete a
+	// transaction. The point lacks the records of other producers between them.
+	completed map[int64]int64
 
 	stats        recordStats
 	end          int64 // after the last committed record
@@ -39,7 +41,8 @@ type survey struct {
 var errTransactions = errors.New("the partition has transactions")
 
 func newSurvey(l backup.Log, source scan.Source, groups []*group, exact bool) *survey {
-	s := &survey{log: l, source: source, exact: exact, open: map[int64][]offsetRange{}, end: l.Start, reported: l.Start}
+	s := &survey{log: l, source: source, exact: exact, open: map[int64]int64{}, completed: map[int64]int64{},
+		end: l.Start, reported: l.Start}
 	s.stats.oldestMs = math.MaxInt64
 	for _, g := range groups {
 		s.ahead = append(s.ahead, &g.offsets[l.Name.Partition])
@@ -83,11 +86,13 @@ func (s *survey) addBatch(h *record.Header, data []byte, records *record.Iterato
 		return nil
 	}
 	if h.IsTransactional() && s.aborted.Contains(h) {
-		s.open[h.ProducerID] = append(s.open[h.ProducerID], offsetRange{max(h.BaseOffset, s.log.Start), h.NextOffset()})
+		if _, begun := s.open[h.ProducerID]; !begun {
+			s.open[h.ProducerID] = max(h.BaseOffset, s.log.Start)
+		}
 		return nil
 	}
-	if from := max(s.end, s.log.PlainEnd); from < h.BaseOffset {
-		s.late = append(s.late, offsetRange{from, h.BaseOffset})
+	if h.BaseOffset >= s.log.PlainEnd {
+		s.completed[h.ProducerID] = h.NextOffset()
 	}
 	s.largestBatch = max(s.largestBatch, len(data))
 	s.stats.codecs |= 1 << h.Codec()
@@ -131,28 +136,18 @@ func (s *survey) importSource() copytopic.ImportSource {
 		LargestBatch: s.largestBatch}
 }
 
-// offsetRange is the half-open range [start, end).
-type offsetRange struct{ start, end int64 }
-
-// continuation selects the original offsets whose records a restore lacks: all from start on, except the restored ones.
+// continuation has the original offsets from which a restore lacks the records of each producer.
 type continuation struct {
-	start    int64
-	restored []offsetRange
+	byProducer map[int64]int64
+	others     int64
 }
 
 func (s *survey) continuation() continuation {
-	lacking := append(slices.Clone(s.late), offsetRange{s.end, math.MaxInt64})
-	for _, batches := range s.open {
-		lacking = append(lacking, batches...)
-	}
-	slices.SortFunc(lacking, func(a, b offsetRange) int { return cmp.Compare(a.start, b.start) })
-	c := continuation{start: lacking[0].start}
-	next := c.start
-	for _, r := range lacking {
-		if next < r.start {
-			c.restored = append(c.restored, offsetRange{next, r.start})
+	c := continuation{byProducer: maps.Clone(s.completed), others: min(s.end, s.log.PlainEnd)}
+	for id, first := range s.open {
+		if first < c.others {
+			c.byProducer[id] = first
 		}
-		next = max(next, r.end)
 	}
 	return c
 }
