@@ -124,6 +124,11 @@ func (c *groupsCommand) readTarget(ctx context.Context, ids []string) (_ []strin
 
 // planGroup computes the new offsets of an inactive group.
 func (c *groupsCommand) planGroup(ctx context.Context, plan *resetPlan) error {
+	if !plan.exists {
+		if err := c.rejectOtherType(ctx, c.groupType, plan.group); err != nil {
+			return err
+		}
+	}
 	partitions, err := c.partitionsToReset(ctx, plan.group)
 	if err != nil {
 		return err

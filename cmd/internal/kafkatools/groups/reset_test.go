@@ -262,3 +262,28 @@ func TestExportIsAValidPlan(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 }
+
+func TestResetWithTheToolForAnotherType(t *testing.T) {
+	f := newResetFixture(t)
+	const reset = " --reset-offsets --to-earliest "
+	f.commit("plain", 5)
+	if r := f.run(ShareTool, "", f.server()+"--group shared --topic orders --execute"+reset); r.status != 0 {
+		t.Fatalf("%+v", r)
+	}
+	for _, c := range []struct {
+		tool       cli.Tool
+		line, want string
+	}{
+		{ShareTool, "--group plain --topic orders --execute" + reset, "with kafka-consumer-groups"},
+		{ShareTool, "--group plain --topic orders --dry-run" + reset, "with kafka-consumer-groups"},
+		{Tool, "--group shared --topic orders --execute" + reset, "with kafka-share-groups"},
+		{StreamsTool, "--group shared --input-topic orders --execute" + reset, "with kafka-share-groups"},
+		{StreamsResetTool, "--application-id shared --input-topics orders", "with kafka-share-groups"},
+	} {
+		r := f.run(c.tool, "", f.server()+c.line)
+		text := r.out + r.errs
+		if r.status == 0 || !strings.Contains(text, c.want) || strings.Contains(text, "creates it") || f.undo(r) > 0 {
+			t.Errorf("%s %s: %+v", c.tool.Name, c.line, r)
+		}
+	}
+}

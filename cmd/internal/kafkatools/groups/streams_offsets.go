@@ -19,6 +19,9 @@ func (s *streamsReset) resetOffsets(ctx context.Context) error {
 	if len(input)+len(intermediate) == 0 {
 		return nil
 	}
+	if err := s.rejectOtherType(ctx, consumerGroups, s.group); err != nil {
+		return err
+	}
 	if _, err := s.checkPartitions(ctx, slices.Concat(input, intermediate)); err != nil {
 		return err
 	}
