@@ -1,6 +1,7 @@
 package targetconfig
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,9 +27,11 @@ func (c Configs) Below(key string, n int64) bool { return 0 <= c.Number(key) && 
 // Compacts reports whether cleanup.policy includes compaction.
 func (c Configs) Compacts() bool { return strings.Contains(c[policyKey], "compact") }
 
+func (c Configs) deletes() bool { return strings.Contains(c[policyKey], "delete") }
+
 // retention returns a retention limit, or -1 if it has no effect.
 func (c Configs) retention(key string) int64 {
-	if !strings.Contains(c[policyKey], "delete") {
+	if !c.deletes() {
 		return -1
 	}
 	return c.Number(key)
@@ -56,12 +59,17 @@ func (all Changes) ApplyTo(configs map[string]string) {
 	}
 }
 
-// With adds later changes, which replace any of the same config.
+// With adds later changes, which replace any of the same config. One without a harm keeps the earlier harm.
 func (all Changes) With(later Changes) Changes {
-	replaced := func(c Change) bool {
-		return slices.ContainsFunc(later, func(other Change) bool { return other.Key == c.Key })
+	all = slices.Clone(all)
+	for _, c := range later {
+		if i := slices.IndexFunc(all, func(earlier Change) bool { return earlier.Key == c.Key }); i >= 0 {
+			c.Harm = cmp.Or(c.Harm, all[i].Harm)
+			all = slices.Delete(all, i, i+1)
+		}
+		all = append(all, c)
 	}
-	return append(slices.DeleteFunc(slices.Clone(all), replaced), later...)
+	return all
 }
 
 // Harms describes what happens without the changes.

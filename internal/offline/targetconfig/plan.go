@@ -18,6 +18,8 @@ const (
 	// Kafka 4.0 removed the last of these limits.
 	beforeKey, afterKey = "message.timestamp.before.max.ms", "message.timestamp.after.max.ms"
 	differenceKey       = "message.timestamp.difference.max.ms"
+
+	unlimited = "9223372036854775807"
 )
 
 // Topic is a topic that old records are written to.
@@ -29,12 +31,17 @@ type Topic struct {
 	WriteTime time.Duration
 	// NewTimestamps is the user's consent to message.timestamp.type=LogAppendTime.
 	NewTimestamps bool
+	// AllowDeletion is the user's consent to whatever retention and compaction delete.
+	AllowDeletion bool
+	// HasRecords means that the topic has records of its own.
+	HasRecords bool
 	// GuessedRetention means that the real retention.ms is unknown, but is the same as in the source.
 	GuessedRetention bool
 }
 
 // Source is the topic that the records come from. A log nearly always has some records that are past its retention,
-// because only whole segments are deleted. The target may delete those that its source was about to delete.
+// because only whole segments are deleted. The target may delete those that its source was about to delete. For a
+// running source, [Overdue] finds out which those are.
 type Source struct {
 	// Configs is nil if they are unknown, or if no broker applies them, as in read-only mode.
 	Configs Configs
@@ -48,19 +55,42 @@ const gracePeriod = time.Hour
 // ToKeep returns the changes without which the topic would delete records before consumers have had time to read them.
 // They must stay in effect until then.
 func (t Topic) ToKeep(r Records) (changes Changes) {
+	if t.AllowDeletion {
+		return nil
+	}
+	// Without compaction, the retention limits start to apply to the records that the topic already has.
+	exposesOwn := false
 	if r.Compactable && t.compactsMore() {
+		exposesOwn = t.HasRecords && !t.Configs.deletes()
 		changes = append(changes, t.change(policyKey, "delete", "may remove older values that the source keeps"))
 		t.Configs = maps.Clone(t.Configs)
 		changes.ApplyTo(t.Configs)
 	}
-	if t.expires(r) {
+	changes = append(changes, t.delayCompaction(r)...)
+	switch {
+	case t.expires(r):
 		age := human.FormatDuration(max(t.Now.UnixMilli()-t.expiresFrom(r), 0))
 		changes = append(changes, t.lift(timeKey, "would delete records that are "+age+" old")...)
+	case exposesOwn && t.Configs.retention(timeKey) >= 0:
+		changes = append(changes, t.lift(timeKey, "")...)
 	}
-	if t.keepsLess(sizeKey) && t.Configs.Below(sizeKey, r.PartitionBytes) {
+	switch limited := t.Configs.retention(sizeKey) >= 0; {
+	case t.keepsLess(sizeKey) && t.Configs.Below(sizeKey, r.PartitionBytes):
 		changes = append(changes, t.lift(sizeKey, "would delete records of a larger partition")...)
+	case r.Displaces && limited:
+		changes = append(changes, t.lift(sizeKey, "would delete records that the topic already has")...)
+	case exposesOwn && limited:
+		changes = append(changes, t.lift(sizeKey, "")...)
 	}
 	return changes
+}
+
+// RoomBeside returns the bytes that retention.bytes leaves for the records that a partition already has, if it gets the
+// added bytes. It returns false if their size does not matter. A busy topic is always at its limit, and deletes as much
+// as any producer adds, so up to a tenth of the limit counts as ordinary traffic.
+func (t Topic) RoomBeside(added int64) (bytes int64, limited bool) {
+	limit := t.Configs.retention(sizeKey)
+	return max(limit-added, 0), !t.AllowDeletion && limit >= 0 && added > limit/10
 }
 
 // ExpiresMs returns when the first record is past retention.ms, or the maximum if that never happens.
@@ -87,22 +117,23 @@ func (t Topic) expires(r Records) bool {
 	if t.GuessedRetention && outdated && limit >= 0 && r.timed {
 		return true
 	}
-	if t.ExpiresMs(r) >= nowMs+min(limit/2, gracePeriod.Milliseconds()) {
+	if !t.expiresSoon(r) {
 		return false
 	}
 	// A restore that leaves a partition empty is useless, whatever its source would have done.
-	return t.keepsLess(timeKey) || outdated || stopped && r.lastMs < nowMs-limit
+	return t.keepsLess(timeKey) || r.ExpiresEarly || outdated || stopped && r.lastMs < nowMs-limit
+}
+
+func (t Topic) expiresSoon(r Records) bool { return t.ExpiresMs(r) < t.Now.UnixMilli()+t.graceMs() }
+
+func (t Topic) graceMs() int64 {
+	return min(t.Configs.retention(timeKey)/2, gracePeriod.Milliseconds())
 }
 
 // keepsLess reports whether the topic has a retention limit that the source may not have.
 func (t Topic) keepsLess(key string) bool {
 	own, source := t.Configs.retention(key), t.Source.Configs.retention(key)
 	return own >= 0 && (source < 0 || own < source)
-}
-
-// compactsMore trusts the target if the source's policy is unknown, because that is how a deleted topic is recreated.
-func (t Topic) compactsMore() bool {
-	return t.Configs.Compacts() && t.Source.Configs != nil && !t.Source.Configs.Compacts()
 }
 
 func (t Topic) replacesTimestamps() bool {
@@ -142,7 +173,7 @@ func (t Topic) ToAccept(r Records) (changes Changes) {
 			needed int64
 		}{{beforeKey, before}, {afterKey, after}, {differenceKey, max(before, after)}} {
 			if t.Configs.Below(limit.key, limit.needed) {
-				changes = append(changes, t.change(limit.key, fmt.Sprint(int64(math.MaxInt64)), "would reject timestamps"))
+				changes = append(changes, t.change(limit.key, unlimited, "would reject timestamps"))
 			}
 		}
 	}
@@ -167,6 +198,7 @@ type Needs struct {
 	First      bool // the timestamp of each partition's first record
 	Timestamps bool // of all records
 	Keys       bool // for [Records.Compactable]
+	Tombstones bool
 	// Bytes is the size up to which a partition must be measured, or -1.
 	Bytes int64
 	// AfterMs is the latest timestamp that the topic is sure to accept, or the maximum if it accepts any. If a record has
@@ -176,22 +208,33 @@ type Needs struct {
 
 // Needs is for a source that is running or unknown.
 func (t Topic) Needs() Needs {
-	n := Needs{Keys: t.compactsMore(), Bytes: -1, AfterMs: math.MaxInt64}
-	if n.Keys { // the limits apply once compaction is turned off
-		t.Configs = maps.Clone(t.Configs)
-		t.Configs[policyKey] += ",delete"
-	}
-	if t.keepsLess(sizeKey) {
-		n.Bytes = t.Configs.Number(sizeKey)
+	n := Needs{Bytes: -1, AfterMs: math.MaxInt64}
+	if !t.AllowDeletion {
+		n = t.needsToKeep()
 	}
 	if t.replacesTimestamps() {
+		n.First, n.Timestamps = false, false
 		return n
 	}
-	n.First = t.keepsLess(timeKey)
-	n.Timestamps = n.First && t.Configs.Compacts() || t.Configs.Below(beforeKey, math.MaxInt64) ||
+	n.Timestamps = n.Timestamps || t.Configs.Below(beforeKey, math.MaxInt64) ||
 		t.Configs.Below(differenceKey, math.MaxInt64)
 	if t.Configs.Below(afterKey, math.MaxInt64-t.Now.UnixMilli()) {
 		n.AfterMs = t.earliestClockMs() + t.Configs.Number(afterKey)
 	}
+	return n
+}
+
+func (t Topic) needsToKeep() Needs {
+	n := Needs{Keys: t.compactsMore() || t.compactsSooner(minLagKey) || t.compactsSooner(maxLagKey),
+		Tombstones: t.dropsTombstones(), Bytes: -1, AfterMs: math.MaxInt64}
+	if t.compactsMore() { // the limits apply once compaction is turned off
+		t.Configs = maps.Clone(t.Configs)
+		t.Configs[policyKey] += ",delete"
+	}
+	if t.keepsLess(sizeKey) || t.HasRecords {
+		n.Bytes = t.Configs.retention(sizeKey)
+	}
+	n.First = t.Configs.retention(timeKey) >= 0 || t.compactsSooner(maxLagKey)
+	n.Timestamps = t.keepsLess(timeKey) && t.Configs.Compacts()
 	return n
 }

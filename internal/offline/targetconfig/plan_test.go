@@ -52,6 +52,14 @@ func TestPlan(t *testing.T) {
 		"the same with compaction": {source: "cleanup.policy=compact", target: "cleanup.policy=compact,delete",
 			ages: ages{0, 30 * day}, keep: off},
 
+		"lag above the maximum": {source: "cleanup.policy=compact min.compaction.lag.ms=99000000",
+			target: "cleanup.policy=compact min.compaction.lag.ms=0 max.compaction.lag.ms=90000000", ages: ages{0},
+			keep: "min.compaction.lag.ms=99000000,max.compaction.lag.ms=9223372036854775807"},
+		"past the maximum lag": {source: "cleanup.policy=compact", ages: month,
+			target: "cleanup.policy=compact max.compaction.lag.ms=90000000", keep: "max.compaction.lag.ms=9223372036854775807"},
+		"within the maximum lag": {source: "cleanup.policy=compact", ages: ages{0},
+			target: "cleanup.policy=compact max.compaction.lag.ms=90000000"},
+
 		"size":       {target: "retention.bytes=999", keep: "retention.bytes=-1"},
 		"size fits":  {target: "retention.bytes=1000"},
 		"equal size": {source: "retention.bytes=999", target: "retention.bytes=999", stopped: day},
@@ -99,6 +107,38 @@ func TestPlan(t *testing.T) {
 		all.Undo().ApplyTo(topic.Configs)
 		if !maps.Equal(before, topic.Configs) {
 			t.Errorf("%s: undoing the changes gives %v", name, topic.Configs)
+		}
+	}
+}
+
+func TestFixKeepsTheRecordsOfACompactedTarget(t *testing.T) {
+	t.Parallel()
+	topic := targetconfig.Topic{Configs: configs("cleanup.policy=compact"), Now: now, HasRecords: true,
+		Source: targetconfig.Source{Configs: configs("")}}
+	got := topic.ToKeep(targetconfig.Records{Compactable: true})
+	if got.String() != "cleanup.policy=delete,retention.ms=-1" {
+		t.Errorf("got %v", got)
+	}
+}
+
+// An ordinary source starts anywhere within a segment's span before the limit, and its copy is decided without reading
+// past the overdue records.
+func TestOrdinaryOverdueRecords(t *testing.T) {
+	t.Parallel()
+	for _, segments := range []string{"segment.ms=604800000", "segment.ms=86400000", "segment.bytes=1000"} {
+		c := configs(segments)
+		topic := targetconfig.Topic{Configs: c, Source: targetconfig.Source{Configs: c}, Now: now}
+		for oldest := 7 * day; oldest < 15*day; oldest += 50 * time.Minute {
+			var records targetconfig.Records
+			records.AddTimestamp(now.Add(-oldest).UnixMilli())
+			o, age := topic.Overdue(records), oldest
+			for ; !o.Done(); age -= 10 * time.Minute {
+				o.AddStored(now.Add(-age).UnixMilli(), 100)
+				o.AddCopied(now.Add(-age).UnixMilli(), 100)
+			}
+			if o.ExpiresEarly() || age < 7*day-time.Hour {
+				t.Fatalf("%s, %v old: refused: %t, read up to an age of %v", segments, oldest, o.ExpiresEarly(), age)
+			}
 		}
 	}
 }

@@ -14,6 +14,11 @@ type Records struct {
 	NullKeys       bool
 	// Compactable means that a key may be repeated in a partition.
 	Compactable bool
+	Tombstones  bool
+	// ExpiresEarly means that retention.ms would at once delete records that the source keeps, as [Overdue] has found.
+	ExpiresEarly bool
+	// Displaces means that a partition already has more bytes than [Topic.RoomBeside] leaves for them.
+	Displaces bool
 
 	timed              bool // the timestamps below are set
 	oldestMs, newestMs int64
@@ -45,6 +50,9 @@ func (r *Records) Merge(other Records) {
 	r.RecordBytes = max(r.RecordBytes, other.RecordBytes)
 	r.NullKeys = r.NullKeys || other.NullKeys
 	r.Compactable = r.Compactable || other.Compactable
+	r.Tombstones = r.Tombstones || other.Tombstones
+	r.ExpiresEarly = r.ExpiresEarly || other.ExpiresEarly
+	r.Displaces = r.Displaces || other.Displaces
 	if !other.timed {
 		return
 	}

@@ -62,26 +62,26 @@ func (c *copier) checkConfigs(ctx context.Context) error {
 	if !slices.ContainsFunc(c.partitions, func(p *partition) bool { return p.first < p.end }) {
 		return nil
 	}
-	target := targetconfig.Topic{Configs: configs, Now: c.env.Now(), NewTimestamps: c.newTimestamps}
+	target := targetconfig.Topic{Configs: configs, Now: c.env.Now(), NewTimestamps: c.newTimestamps,
+		AllowDeletion: c.allowsDeletion, HasRecords: c.appends && c.target.hasRecords()}
 	source, applied, err := c.source.describeConfigs(ctx)
 	switch {
 	case c.allowsDeletion:
-		target.Source.Configs = configs // as if the source deleted the same records
 	case applied:
 		target.Source.Configs = source
 	case err != nil && !denied(err):
 		return fmt.Errorf("describe the configs of topic %s at %s: %w", c.topic, c.from, err)
 	}
-	records, err := c.surveySource(ctx, target.Needs())
+	records, err := c.surveySource(ctx, target)
 	if err != nil {
-		return fmt.Errorf("read topic %s at %s: %w", c.topic, c.from, err)
+		return err
 	}
 	return refusal(c.configsCommand, c.as, target.ToKeep(records), target.ToAccept(records))
 }
 
 // refusal returns nil if the target needs no change.
 func refusal(tool shell.Command, topic string, toKeep, toAccept targetconfig.Changes) error {
-	changes := slices.Concat(toKeep, toAccept)
+	changes := toKeep.With(toAccept)
 	if len(changes) == 0 {
 		return nil
 	}
@@ -100,13 +100,16 @@ func refusal(tool shell.Command, topic string, toKeep, toAccept targetconfig.Cha
 const maxParallelSurveys = 8
 
 // surveySource includes the records that an earlier run has copied, because the target must keep them too.
-func (c *copier) surveySource(ctx context.Context, needs targetconfig.Needs) (all targetconfig.Records, err error) {
+func (c *copier) surveySource(ctx context.Context, target targetconfig.Topic) (all targetconfig.Records, err error) {
+	needs := target.Needs()
 	tooNew, err := c.source.partitionsAfter(ctx, needs.AfterMs)
 	if err != nil {
-		return all, err
+		return all, fmt.Errorf("read topic %s at %s: %w", c.topic, c.from, err)
 	}
 	reader := c.source.newReader(ctx)
 	defer reader.close()
+	targetReader := c.target.newReader(ctx)
+	defer targetReader.close()
 	var mu sync.Mutex
 	err = parallel.For(maxParallelSurveys, len(c.partitions), func(i int) error {
 		p := c.partitions[i]
@@ -122,10 +125,19 @@ func (c *copier) surveySource(ctx context.Context, needs targetconfig.Needs) (al
 		q := queryFor(offsets)
 		q.Committed = !p.Uncommitted
 		err = s.read(log, q, &batcher{offsets: offsets, starts: p.starts, maxBytes: c.maxBytes, sizes: pipelinedSizes})
+		if overdue := target.Overdue(s.records); overdue != nil && err == nil {
+			err = c.readOverdue(ctx, log, p, overdue)
+			s.records.ExpiresEarly = overdue.ExpiresEarly()
+		}
 		// The copy ends at the same offset, and says how to go on.
 		if err != nil && !errors.Is(err, kerr.CorruptMessage) && !errors.Is(err, clusterlog.ErrNoRecords) &&
 			!errors.Is(err, clusterlog.ErrPossibleGap) {
-			return fmt.Errorf("partition %d: %w", p.id, err)
+			return fmt.Errorf("read %s-%d at %s: %w", c.topic, p.id, c.from, err)
+		}
+		if p.Records == 0 { // otherwise the first run has decided
+			if err := targetReader.findDisplaced(target, p.id, &s.records); err != nil {
+				return err
+			}
 		}
 		mu.Lock()
 		defer mu.Unlock()

@@ -14,11 +14,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/broker"
+	"tidemark/internal/offline/targetconfig"
 	"tidemark/test/harness/must"
 	"tidemark/tidemarktest"
 )
 
-const month = 30 * 24 * time.Hour
+const day, month = 24 * time.Hour, 30 * 24 * time.Hour
 
 func parseConfigs(text string) map[string]string {
 	configs := map[string]string{}
@@ -43,31 +44,43 @@ func TestTargetConfigsAreChecked(t *testing.T) {
 	const archive, compact = "retention.ms=-1", "cleanup.policy=compact"
 	const appendTime, createTime = "message.timestamp.type=LogAppendTime", "message.timestamp.type=CreateTime"
 	const anyTime = "message.timestamp.after.max.ms=9223372036854775807"
+	const lag = "min.compaction.lag.ms=31536000000"
 	type ages = []time.Duration
 	for name, c := range map[string]struct {
 		source, target, flags string
 		ages                  ages
 		fix                   string // empty if the copy succeeds
 	}{
-		"archive":                  {source: archive, ages: ages{month, 0}, fix: archive},
-		"deletion is allowed":      {source: archive, ages: ages{month}, flags: "--allow-deletion"},
-		"old records are skipped":  {source: archive, ages: ages{month, 0}, flags: "--start-offsets 0=1"},
-		"old records are omitted":  {source: archive, ages: ages{month, 0}, flags: "--producer-offsets 0=1"},
-		"new records are skipped":  {source: archive, ages: ages{0, month}, flags: "--start-offsets 0=1", fix: archive},
-		"a new record comes first": {source: archive, ages: ages{0, month}},
-		"equal retention":          {ages: ages{7*24*time.Hour - 30*time.Minute}},
-		"compacted source":         {source: compact, ages: ages{month}, fix: archive},
-		"compaction uncovers":      {source: compact, target: compact + ",delete", ages: ages{0, month, 0}, fix: archive},
-		"repeated keys":            {target: compact, ages: ages{0, 0, 0}, fix: "cleanup.policy=delete"},
-		"distinct keys":            {target: compact, ages: ages{0, 0}},
-		"compaction is allowed":    {target: compact, ages: ages{0, 0, 0}, flags: "--allow-deletion"},
-		"too large":                {target: "retention.bytes=1000", ages: ages{0, 0, 0}, fix: "retention.bytes=-1"},
-		"small enough":             {target: "retention.bytes=1000", ages: ages{0, 0}},
-		"append time":              {source: appendTime, target: appendTime, ages: ages{0}, fix: createTime},
-		"new timestamps":           {source: archive, target: appendTime, ages: ages{month}, flags: "--new-timestamps"},
-		"timestamps stay old":      {source: archive, ages: ages{month}, flags: "--new-timestamps", fix: archive},
-		"nothing to copy":          {target: appendTime},
-		"too new":                  {source: anyTime, ages: ages{0, -month}, fix: anyTime},
+		"archive":                      {source: archive, ages: ages{month, 0}, fix: archive},
+		"deletion is allowed":          {source: archive, ages: ages{month}, flags: "--allow-deletion"},
+		"old records are skipped":      {source: archive, ages: ages{month, 0}, flags: "--start-offsets 0=1"},
+		"old records are omitted":      {source: archive, ages: ages{month, 0}, flags: "--producer-offsets 0=1"},
+		"new records are skipped":      {source: archive, ages: ages{0, month}, flags: "--start-offsets 0=1", fix: archive},
+		"a new record comes first":     {source: archive, ages: ages{0, month}},
+		"equal retention":              {ages: ages{7*24*time.Hour - 30*time.Minute}},
+		"equal, overdue records":       {ages: ages{13 * day, 9 * day, 6*day + 2*time.Hour, 0}},
+		"equal, both delete":           {ages: ages{month, 0}},
+		"equal, longer segments":       {source: "segment.ms=31536000000", ages: ages{month, 0}, fix: archive},
+		"equal, shorter segments":      {target: "segment.ms=3600000", ages: ages{9 * day, 5 * day}, fix: archive},
+		"equal, new record is skipped": {ages: ages{0, month}, flags: "--start-offsets 0=1", fix: archive},
+		"equal, new record is omitted": {ages: ages{0, month}, flags: "--producer-offsets 0=1", fix: archive},
+		"equal, old record is skipped": {ages: ages{month, month, 0}, flags: "--start-offsets 0=1"},
+		"equal, deletion is allowed":   {ages: ages{0, month}, flags: "--start-offsets 0=1 --allow-deletion"},
+		"shorter lag":                  {source: compact + " " + lag, target: compact, ages: ages{0, 0, 0}, fix: lag},
+		"shorter lag, distinct keys":   {source: compact + " " + lag, target: compact, ages: ages{0, 0}},
+		"equal lag":                    {source: compact + " " + lag, target: compact + " " + lag, ages: ages{0, 0, 0}},
+		"compacted source":             {source: compact, ages: ages{month}, fix: archive},
+		"compaction uncovers":          {source: compact, target: compact + ",delete", ages: ages{0, month, 0}, fix: archive},
+		"repeated keys":                {target: compact, ages: ages{0, 0, 0}, fix: "cleanup.policy=delete"},
+		"distinct keys":                {target: compact, ages: ages{0, 0}},
+		"compaction is allowed":        {target: compact, ages: ages{0, 0, 0}, flags: "--allow-deletion"},
+		"too large":                    {target: "retention.bytes=1000", ages: ages{0, 0, 0}, fix: "retention.bytes=-1"},
+		"small enough":                 {target: "retention.bytes=1000", ages: ages{0, 0}},
+		"append time":                  {source: appendTime, target: appendTime, ages: ages{0}, fix: createTime},
+		"new timestamps":               {source: archive, target: appendTime, ages: ages{month}, flags: "--new-timestamps"},
+		"timestamps stay old":          {source: archive, ages: ages{month}, flags: "--new-timestamps", fix: archive},
+		"nothing to copy":              {target: appendTime},
+		"too new":                      {source: anyTime, ages: ages{0, -month}, fix: anyTime},
 		"too old": {target: "message.timestamp.before.max.ms=3600000", ages: ages{0, 2 * time.Hour},
 			fix: "message.timestamp.before.max.ms=9223372036854775807"},
 	} {
@@ -81,6 +94,75 @@ func TestTargetConfigsAreChecked(t *testing.T) {
 			f.fails("--topic aged "+c.flags, "nothing was copied", " --alter --topic out --add-config "+c.fix+"\n")
 			f.expectTarget()
 		})
+	}
+}
+
+func TestNewerTimestampsThatAreNotCopied(t *testing.T) {
+	f := newFixture(t, nil)
+	c := f.client(kgo.TransactionalID("t"))
+	for _, age := range []time.Duration{month, 8 * day} {
+		marked, batched := fmt.Sprint("marked", age), fmt.Sprint("batched", age)
+		f.fillAged(marked, "")
+		for range 3 {
+			must.Succeed(t, c.BeginTransaction())
+			f.produce(c, &kgo.Record{Topic: marked, Timestamp: time.Now().Add(-age)})
+			must.Succeed(t, c.EndTransaction(t.Context(), kgo.TryCommit))
+		}
+		f.fails("--topic "+marked+" --isolation read_committed", "--add-config retention.ms=-1\n")
+
+		f.fillAged(batched, "")
+		f.produce(f.client(), &kgo.Record{Topic: batched}, &kgo.Record{Topic: batched, Timestamp: time.Now().Add(-age)})
+		f.fails("--topic "+batched+" --start-offsets 0=1", "--add-config retention.ms=-1\n")
+		f.expectTarget()
+	}
+}
+
+func TestAppendKeepsTheRecordsOfTheTarget(t *testing.T) {
+	const limit = "retention.bytes=10000" // 21 batches
+	for name, c := range map[string]struct {
+		source, flags   string
+		existing, added int
+		refused         bool
+	}{
+		"both fit":            {existing: 10, added: 10},
+		"only one fits":       {existing: 15, added: 15, refused: true},
+		"equal limits":        {source: limit, existing: 15, added: 15, refused: true},
+		"few at the limit":    {existing: 25, added: 2},
+		"many at the limit":   {existing: 25, added: 15, refused: true},
+		"deletion is allowed": {existing: 15, added: 15, flags: "--allow-deletion"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, nil)
+			f.fillAged("full", limit, make([]time.Duration, c.existing)...)
+			f.fillAged("aged", c.source, make([]time.Duration, c.added)...)
+			if flags := "--topic aged --as full --append " + c.flags; c.refused {
+				f.fails(flags, "records that the topic already has", "--add-config retention.bytes=-1\n")
+			} else {
+				f.succeeds(flags)
+			}
+		})
+	}
+}
+
+func TestShortLivedTombstones(t *testing.T) {
+	f := newFixture(t, parseConfigs("cleanup.policy=compact delete.retention.ms=0"))
+	f.fillAged("aged", "cleanup.policy=compact", 0)
+	f.produce(f.client(), &kgo.Record{Topic: "aged", Key: []byte("gone")})
+	f.fails("--topic aged", "--add-config delete.retention.ms=86400000\n")
+}
+
+func TestFixNamesEachConfigOnce(t *testing.T) {
+	topic := targetconfig.Topic{Configs: parseConfigs("cleanup.policy=compact retention.ms=1000 retention.bytes=-1"),
+		Source: targetconfig.Source{Configs: parseConfigs("cleanup.policy=delete")}, Now: time.Now()}
+	records := targetconfig.Records{Compactable: true, NullKeys: true}
+	records.AddTimestamp(0)
+	text := refusal("configs", "t", topic.ToKeep(records), topic.ToAccept(records)).Error()
+	for _, want := range []string{"without a key", "retention.ms=1000 would delete records",
+		"--add-config cleanup.policy=delete,retention.ms=-1,retention.bytes=-1\n",
+		"--add-config cleanup.policy=compact,retention.ms=1000,retention.bytes=-1\n"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("%q is missing from: %s", want, text)
+		}
 	}
 }
 
@@ -139,5 +221,5 @@ func TestProducerOffsets(t *testing.T) {
 	f.fails("--topic mixed --producer-offsets 2=1", "no partition 2")
 	f.succeeds(fmt.Sprintf("--topic mixed --start-offsets 0=1 --producer-offsets 0=4,0:%d=0,0:%d=5", all[0].ProducerID,
 		all[1].ProducerID), "in --producer-offsets are skipped")
-	f.expectTarget(all[3], all[5], all[6], all[7], all[8])
+	f.expectTarget("3", "5", "6", "7", "8")
 }

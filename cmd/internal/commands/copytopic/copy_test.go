@@ -244,7 +244,7 @@ func TestUnconfirmedOffsetsAtTheEnd(t *testing.T) {
 }
 
 func TestCopyContinuesAfterCompaction(t *testing.T) {
-	f := newFixture(t, nil)
+	f := newFixture(t, parseConfigs("retention.ms=-1")) // so that the check of the configs fetches nothing
 	client := f.client()
 	f.produce(client, kgo.KeyStringRecord("a", "old"))
 	f.produce(client, kgo.KeyStringRecord("b", "kept"))
@@ -260,7 +260,7 @@ func TestCopyContinuesAfterCompaction(t *testing.T) {
 }
 
 func TestCopyStopsAtRecordsThatAreDeletedMeanwhile(t *testing.T) {
-	f := newFixture(t, nil)
+	f := newFixture(t, parseConfigs("retention.ms=-1")) // so that the check of the configs fetches nothing
 	f.fill()
 	f.Inject(kmsg.DescribeConfigs, tidemarktest.Fault{After: true, Times: 1,
 		Hook: func(_ context.Context, r *tidemarktest.Request) kmsg.Response {

@@ -34,11 +34,9 @@ func (r *Replay) findConfigs(ctx context.Context) (err error) {
 // planner ignores the retention of the source. Selected records that are past it may be kept there by newer ones in
 // their segments.
 func (r *Replay) planner() targetconfig.Topic {
-	t := targetconfig.Topic{Configs: r.configs, Now: r.env.Now(), NewTimestamps: r.options.NewTimestamps}
-	switch {
-	case r.options.AllowDeletion:
-		t.Source.Configs = r.configs // as if the source deleted the same records
-	case !r.selection.Compacted:
+	t := targetconfig.Topic{Configs: r.configs, Now: r.env.Now(), NewTimestamps: r.options.NewTimestamps,
+		AllowDeletion: r.options.AllowDeletion, HasRecords: !r.resumed && r.target.hasRecords()}
+	if !r.selection.Compacted {
 		t.Source.Configs = targetconfig.Configs{"cleanup.policy": "delete"}
 	}
 	return t
@@ -96,7 +94,15 @@ func (r *Replay) checkExisting(ctx context.Context) error {
 		return fmt.Errorf("topic %s is compacted and has records, so replayed values would replace newer values of their "+
 			"keys: pass --overwrite if you want that, or --as to choose another topic", r.target.name)
 	}
-	t, records := r.planner(), r.remaining.records()
+	t, records := r.planner(), targetconfig.Records{}
+	reader := r.target.newReader(ctx)
+	defer reader.close()
+	for id, p := range r.remaining.partitions {
+		if err := reader.findDisplaced(t, int32(id), &p.records); err != nil {
+			return err
+		}
+		records.Merge(p.records)
+	}
 	return refusal(r.options.ConfigsCommand, r.target.name, t.ToKeep(records), t.ToAccept(records))
 }
 

@@ -25,7 +25,8 @@ var keySeed = maphash.MakeSeed()
 func (s *survey) needsKeys() bool { return s.needs.Keys && !s.records.Compactable }
 
 func (s *survey) needsRecords() bool {
-	return s.needs.Timestamps || s.needs.First && !s.records.HasTimestamps() || s.needsKeys()
+	return s.needs.Timestamps || s.needs.First && !s.records.HasTimestamps() || s.needsKeys() ||
+		s.needs.Tombstones && !s.records.Tombstones
 }
 
 func (s *survey) done() bool { return !s.needsRecords() && s.records.PartitionBytes > s.needs.Bytes }
@@ -58,6 +59,7 @@ func (s *survey) add(b batch) error {
 
 func (s *survey) addRecord(r *record.Record) error {
 	s.records.AddTimestamp(r.Timestamp)
+	s.records.Tombstones = s.records.Tombstones || r.Value == nil
 	if s.needsKeys() && r.Key != nil {
 		hash := maphash.Bytes(keySeed, r.Key)
 		s.records.Compactable = s.keys[hash] || len(s.keys) == maxSurveyedKeys

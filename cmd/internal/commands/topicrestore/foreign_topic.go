@@ -61,7 +61,7 @@ func (r *topicRestore) planForeign(current topicConfigs, wanted map[string]strin
 		}
 	}
 	toKeep, warnings := r.changesToKeep(values, saved)
-	harmful := slices.Concat(toKeep, r.configsForCopy(values))
+	harmful := toKeep.With(r.configsForCopy(values))
 	temporary, _ := r.changesToKeep(completed, saved)
 	if len(harmful) > 0 {
 		temporary = temporary.With(r.configsForCopy(completed))
@@ -87,7 +87,7 @@ func (r *topicRestore) planForeign(current topicConfigs, wanted map[string]strin
 func (r *topicRestore) changesToKeep(c, source targetconfig.Configs) (targetconfig.Changes, []rescue.Warning) {
 	records := r.stats.recordsIn(c)
 	records.Compactable = r.stats.records > 1
-	topic := targetconfig.Topic{Configs: c, Now: r.now,
-		Source: targetconfig.Source{Configs: targetconfig.Configs{"cleanup.policy": source["cleanup.policy"]}}}
+	records.Tombstones = r.stats.tombstones
+	topic := targetconfig.Topic{Configs: c, Now: r.now, Source: targetconfig.Source{Configs: source.CompactionOnly()}}
 	return rescue.KeepRecords(r.As, topic.ToKeep(records), r.Configs, r.Connection.Command("kafka-configs", r.Settings))
 }

@@ -17,6 +17,7 @@ type recordStats struct {
 	estimated          bool
 	oldestMs, newestMs int64
 	nullKeys           bool
+	tombstones         bool
 	codecs             uint8 // has the bit 1<<codec for each that is used
 	// The sizes are those of the largest record and partition. They are generous estimates, because the copy may
 	// compress worse than the producer did.
@@ -33,6 +34,7 @@ func (s *recordStats) add(r *record.Record, batchBytes int) {
 	size := copytopic.MaxSize(r)
 	s.records++
 	s.nullKeys = s.nullKeys || r.Key == nil
+	s.tombstones = s.tombstones || r.Value == nil
 	s.stored.record = max(s.stored.record, int64(record.HeaderSize+min(size, 2*batchBytes)))
 	s.uncompressed.record = max(s.uncompressed.record, int64(record.HeaderSize+size))
 	s.uncompressed.partition += int64(size)
@@ -56,6 +58,7 @@ func (s *recordStats) addPartition(p recordStats) {
 	s.oldestMs = min(s.oldestMs, p.oldestMs)
 	s.newestMs = max(s.newestMs, p.newestMs)
 	s.nullKeys = s.nullKeys || p.nullKeys
+	s.tombstones = s.tombstones || p.tombstones
 	s.codecs |= p.codecs
 	s.stored = s.stored.max(p.stored)
 	s.uncompressed = s.uncompressed.max(p.uncompressed)

@@ -1,0 +1,77 @@
+package targetconfig
+
+// Overdue decides about records that are past the retention of a target whose running source has no longer one. Brokers
+// delete only whole segments, from the start of a log, so an ordinary source has such records too, and its copy keeps
+// them about as long. That changes if the copy lacks the newer timestamps that hold them, such as those of transaction
+// markers, or has smaller segments. So Overdue follows how each of the two topics rolls the batches of a partition.
+type Overdue struct {
+	source, target expiringLog
+	copied         int64 // batches so far
+}
+
+// expiringLog finds the segments at the start of a log whose timestamps are all before keptMs.
+type expiringLog struct {
+	segmentMs, segmentBytes, keptMs int64
+
+	firstMs, bytes int64 // of the last segment
+	kept           bool  // the last segment stays, and so do all later ones
+	expired        int64 // the number of copied batches before that segment
+}
+
+func newExpiringLog(c Configs, atMs int64) expiringLog {
+	return expiringLog{segmentMs: c.Number("segment.ms"), segmentBytes: c.Number("segment.bytes"),
+		keptMs: atMs - c.retention(timeKey)}
+}
+
+func (l *expiringLog) add(ms, bytes, copiedBefore int64) {
+	if l.kept {
+		return
+	}
+	tooLate := l.segmentMs >= 0 && ms-l.firstMs > l.segmentMs
+	tooLarge := l.segmentBytes >= 0 && l.bytes+bytes > l.segmentBytes
+	if l.bytes == 0 || tooLate || tooLarge {
+		l.firstMs, l.bytes, l.expired = ms, 0, copiedBefore
+	}
+	l.bytes += bytes
+	l.kept = ms >= l.keptMs || ms < 0 // without timestamps, a segment is as old as its file
+}
+
+// Overdue returns nil if the configs and the first record of the partition are enough for [Topic.ToKeep].
+func (t Topic) Overdue(partition Records) *Overdue {
+	if t.AllowDeletion || t.keepsLess(timeKey) || !t.expiresSoon(partition) {
+		return nil
+	}
+	// The difference allows for a marker that is slightly newer than the records of its transaction.
+	nowMs, graceMs := t.Now.UnixMilli(), t.graceMs()
+	return &Overdue{source: newExpiringLog(t.Source.Configs, nowMs+graceMs),
+		target: newExpiringLog(t.Configs, nowMs+graceMs/2)}
+}
+
+// KeptMs returns the earliest timestamp that makes the source keep its record and all that follow it.
+func (o *Overdue) KeptMs() int64 { return o.source.keptMs }
+
+// AddStored notes the next batch of the source, copied or not, by its largest timestamp.
+func (o *Overdue) AddStored(ms, bytes int64) { o.source.add(ms, bytes, o.copied) }
+
+// AddCopied notes that the target gets records of the last stored batch, by their largest timestamp.
+func (o *Overdue) AddCopied(ms, bytes int64) {
+	o.target.add(ms, bytes, o.copied)
+	o.copied++
+}
+
+// Done reports whether later batches cannot change the result.
+func (o *Overdue) Done() bool {
+	if o.target.expired > o.source.expired {
+		return o.source.kept
+	}
+	return o.target.kept
+}
+
+// ExpiresEarly is the value for [Records.ExpiresEarly], after all batches or once [Overdue.Done] is true.
+func (o *Overdue) ExpiresEarly() bool {
+	deleted := o.copied
+	if o.target.kept {
+		deleted = o.target.expired
+	}
+	return o.source.kept && o.source.expired < deleted
+}
