@@ -105,6 +105,9 @@ func (p *Partition) CleanupPolicy() (compacts, known bool) {
 // IsCompacted reports whether the leader states that the topic is compacted.
 func (p *Partition) IsCompacted() bool { return p.newSession().cleanupPolicy().compacts }
 
+// TopicConfig returns nil if the leader does not report the config.
+func (p *Partition) TopicConfig(key string) *string { return p.newSession().topicConfig(key) }
+
 // CleanedTo returns the first offset that the cleaner has not seen, or -1 if the leader cannot tell.
 func (p *Partition) CleanedTo() (int64, error) {
 	end := p.Info().End

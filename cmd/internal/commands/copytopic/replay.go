@@ -40,6 +40,8 @@ type Selection struct {
 	Sources      []ReplaySource   // End is the offset up to which each can be read now
 	Partitions   map[string]int32 // of each topic, selected or not
 	Compacted    bool             // all of its topics are
+	// CompactionDelays has the longest value of each config that delays compaction in those topics.
+	CompactionDelays map[string]int64
 	// Unreadable reports whether a Read after the survey has skipped records that the source may still have.
 	Unreadable func() bool
 	// Read calls each for one source after another, and stops at the first error. The scan that it passes is limited to

@@ -36,8 +36,12 @@ func (r *Replay) findConfigs(ctx context.Context) (err error) {
 func (r *Replay) planner() targetconfig.Topic {
 	t := targetconfig.Topic{Configs: r.configs, Now: r.env.Now(), NewTimestamps: r.options.NewTimestamps,
 		AllowDeletion: r.options.AllowDeletion, HasRecords: !r.resumed && r.target.hasRecords()}
-	if !r.selection.Compacted {
-		t.Source.Configs = targetconfig.Configs{"cleanup.policy": "delete"}
+	t.Source.Configs = targetconfig.Configs{"cleanup.policy": "delete"}
+	if r.selection.Compacted {
+		t.Source.Configs["cleanup.policy"] = "compact"
+		for key, ms := range r.selection.CompactionDelays {
+			t.Source.Configs[key] = fmt.Sprint(ms)
+		}
 	}
 	return t
 }

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/client/clusterlog"
 	"tidemark/cmd/internal/commands/copytopic"
 	"tidemark/internal/human"
 	"tidemark/internal/kafka"
@@ -184,14 +186,31 @@ func (s *selection) readableEnd(t target.Target) (end int64) {
 	return min(end, *cmp.Or(s.wanted.ToOffset, &end))
 }
 
+// raiseCompactionDelays raises the values to those of a partition's topic.
+func (s *selection) raiseCompactionDelays(delays map[string]int64, t target.Target) {
+	c := s.configOf(t)
+	for key, ms := range map[string]int64{"min.compaction.lag.ms": c.MinCompactionLagMs,
+		"max.compaction.lag.ms": c.MaxCompactionLagMs, "delete.retention.ms": c.DeleteRetentionMs} {
+		if leader, ok := t.Source.(*clusterlog.Partition); ok {
+			if stated, err := strconv.ParseInt(cli.OrNull(leader.TopicConfig(key)), 10, 64); err == nil {
+				ms = stated
+			}
+		}
+		delays[key] = max(delays[key], ms)
+	}
+}
+
 func (r *replayRun) describeSelection(s *selection) copytopic.Selection {
 	wanted := s.wanted
 	d := copytopic.Selection{FromMs: wanted.FromTime, ToMs: wanted.ToTime, Partitions: map[string]int32{},
-		Compacted: true, Unreadable: r.hasSkippedRecords, Read: s.readSources}
+		Compacted: true, CompactionDelays: map[string]int64{}, Unreadable: r.hasSkippedRecords, Read: s.readSources}
 	var names []string
 	for _, partitions := range byTopic(s.targets) {
 		d.Partitions[partitions[0].Topic] = s.partitionCount(partitions)
 		d.Compacted = d.Compacted && s.isCompacted(partitions[0])
+		if d.Compacted {
+			s.raiseCompactionDelays(d.CompactionDelays, partitions[0])
+		}
 		for _, t := range partitions {
 			id := r.topicID(t).String()
 			d.Sources = append(d.Sources,
