@@ -27,6 +27,9 @@ func (c Configs) Below(key string, n int64) bool { return 0 <= c.Number(key) && 
 // Compacts reports whether cleanup.policy includes compaction.
 func (c Configs) Compacts() bool { return strings.Contains(c[policyKey], "compact") }
 
+// Expires reports whether retention.ms deletes records.
+func (c Configs) Expires() bool { return c.retention(timeKey) >= 0 }
+
 func (c Configs) deletes() bool { return strings.Contains(c[policyKey], "delete") }
 
 // retention returns a retention limit, or -1 if it has no effect.

@@ -71,7 +71,7 @@ func (t Topic) ToKeep(r Records) (changes Changes) {
 	case t.expires(r):
 		age := human.FormatDuration(max(t.Now.UnixMilli()-t.expiresFrom(r), 0))
 		changes = append(changes, t.lift(timeKey, "would delete records that are "+age+" old")...)
-	case exposesOwn && t.Configs.retention(timeKey) >= 0:
+	case exposesOwn && t.Configs.Expires():
 		changes = append(changes, t.lift(timeKey, "")...)
 	}
 	switch limited := t.Configs.retention(sizeKey) >= 0; {
@@ -234,7 +234,7 @@ func (t Topic) needsToKeep() Needs {
 	if t.keepsLess(sizeKey) || t.HasRecords {
 		n.Bytes = t.Configs.retention(sizeKey)
 	}
-	n.First = t.Configs.retention(timeKey) >= 0 || t.compactsSooner(maxLagKey)
+	n.First = t.Configs.Expires() || t.compactsSooner(maxLagKey)
 	n.Timestamps = t.keepsLess(timeKey) && t.Configs.Compacts()
 	return n
 }

@@ -34,17 +34,35 @@ type batcher struct {
 	starts   producerOffsets // so are those before their producer's offset
 	maxBytes int             // of a batch in the target
 	sizes    batchSizes
+	// segmentMs is the target's segment.ms, if positive. A batch that is merged across the end of a segment would move
+	// the newest records of that segment to the next, and retention would delete the others sooner than in the source.
+	segmentMs int64
 	// emit receives the batches in order. The data of a stored batch is valid only during the call.
 	emit func(batch) error
 
-	encoder      encoder
-	smallBatches int // how many of the latest batches in a row were small
+	encoder        encoder
+	smallBatches   int    // how many of the latest batches in a row were small
+	segmentStartMs *int64 // the timestamp from which the target counts segmentMs
 }
 
 func (b *batcher) add(in fetchedBatch) error {
 	if in.IsControl() || in.Count == 0 || in.LastOffset < b.starts.of(in.ProducerID) {
 		return nil
 	}
+	if b.segmentMs <= 0 || b.segmentStartMs != nil && in.MaxTimestamp-*b.segmentStartMs <= b.segmentMs {
+		return b.addToSegment(in)
+	}
+	b.segmentStartMs = new(in.MaxTimestamp)
+	if err := b.flush(); err != nil {
+		return err
+	}
+	if err := b.addToSegment(in); err != nil {
+		return err
+	}
+	return b.flush()
+}
+
+func (b *batcher) addToSegment(in fetchedBatch) error {
 	if b.isSmall(in) {
 		b.smallBatches++
 	} else {

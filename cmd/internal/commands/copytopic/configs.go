@@ -51,6 +51,9 @@ func maxBatchBytes(configs targetconfig.Configs) int {
 func (c *copier) checkConfigs(ctx context.Context) error {
 	configs, _, err := c.target.describeConfigs(ctx)
 	c.maxBytes = maxBatchBytes(configs)
+	if configs.Expires() {
+		c.segmentMs = configs.Number("segment.ms")
+	}
 	switch {
 	case err == nil:
 	case c.allowsDeletion && c.newTimestamps, denied(err) && c.mayHaveWritten(): // the first run has decided

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -114,6 +115,21 @@ func TestNewerTimestampsThatAreNotCopied(t *testing.T) {
 		f.produce(f.client(), &kgo.Record{Topic: batched}, &kgo.Record{Topic: batched, Timestamp: time.Now().Add(-age)})
 		f.fails("--topic "+batched+" --start-offsets 0=1", "--add-config retention.ms=-1\n")
 		f.expectTarget()
+	}
+}
+
+// The first segment of the source stays for another day, because it ends with a record that is six days old.
+func TestMergedBatchesEndWithTheirSegment(t *testing.T) {
+	f := newFixture(t, nil)
+	ages := append(slices.Repeat([]time.Duration{13 * day}, maxSmallBatches+1), 6*day+time.Hour, 0)
+	f.fillAged("aged", "", ages...)
+	data := t.TempDir()
+	target := tidemarktest.Start(t, tidemarktest.Options{Dir: data})
+	must.Succeed(t, target.CreateTopic(t.Context(), "out", 2, nil))
+	f.succeeds("--topic aged --bootstrap-server " + target.Addr())
+	dir := filepath.Join(data, "out-0")
+	if _, err := os.Stat(filepath.Join(dir, fmt.Sprintf("%020d.log", len(ages)-1))); err != nil {
+		t.Errorf("the second segment does not begin with the last record: %v", must.Value(filepath.Glob(dir+"/*.log")))
 	}
 }
 

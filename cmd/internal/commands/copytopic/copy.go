@@ -28,7 +28,8 @@ type writer struct {
 	env        *cli.Env
 	target     *topic
 	partitions []*partition
-	maxBytes   int // of a batch in the target
+	maxBytes   int   // of a batch in the target
+	segmentMs  int64 // see batcher
 	// newProducer is called for a partition that has none.
 	newProducer func() (producer, error)
 	// beforeWrite receives a checkpoint with the batches that are about to be sent. afterWrite is called when the target
@@ -124,7 +125,7 @@ func (w *writer) copyPartition(ctx context.Context, p *partition, end int64) err
 	}
 	win := &window{writer: w, partition: p}
 	b := &batcher{offsets: offsetRange{p.Next, end}, starts: p.starts, maxBytes: w.maxBytes, sizes: pipelinedSizes,
-		emit: func(b batch) error { return win.add(ctx, b) }}
+		segmentMs: w.segmentMs, emit: func(b batch) error { return win.add(ctx, b) }}
 	if !p.Producer.idempotent() {
 		b.sizes = serialSizes
 	}
