@@ -151,7 +151,8 @@ func TestAppendKeepsTheRecordsOfTheTarget(t *testing.T) {
 			f := newFixture(t, nil)
 			f.fillAged("full", limit, make([]time.Duration, c.existing)...)
 			f.fillAged("aged", c.source, make([]time.Duration, c.added)...)
-			if flags := "--topic aged --as full --append " + c.flags; c.refused {
+			flags := "--topic aged --as full --append " + c.flags
+			if c.refused {
 				f.fails(flags, "records that the topic already has", "--add-config retention.bytes=-1\n")
 			} else {
 				f.succeeds(flags)
