@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/kafka"
 	"tidemark/record"
@@ -48,6 +49,16 @@ func (s *groupStore) lacksOffsetsTopic(ctx context.Context) bool {
 	return err == nil && errors.Is(metadata.Topics[kafka.OffsetsTopic].Err, kerr.UnknownTopicOrPartition)
 }
 
+// heartbeat comes from an unknown member, so it changes nothing. It needs the same permission as a commit.
+func (s *groupStore) heartbeat(ctx context.Context) error {
+	request := kmsg.HeartbeatRequest{Group: s.group, MemberID: "unknown"}
+	response, err := request.RequestWith(ctx, s.target.admin)
+	if err == nil && response.ErrorCode == kerr.GroupAuthorizationFailed.Code {
+		return kerr.GroupAuthorizationFailed
+	}
+	return err
+}
+
 func (s *groupStore) load(ctx context.Context) (map[int32]checkpoint, error) {
 	if s.lacksOffsetsTopic(ctx) {
 		return nil, errNoOffsetsTopic
@@ -55,6 +66,9 @@ func (s *groupStore) load(ctx context.Context) (map[int32]checkpoint, error) {
 	var offsets kadm.OffsetResponses
 	err := s.target.retry(ctx, func() (err error) {
 		offsets, err = s.target.calls().FetchOffsets(ctx, s.group)
+		if err != nil {
+			_ = s.heartbeat(ctx) // the client forgets an unreachable coordinator after this request, but not after a fetch
+		}
 		return cmp.Or(err, offsets.Error())
 	})
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"tidemark/cmd/internal/client/clusterlog"
 	"tidemark/internal/kafka"
@@ -31,7 +33,10 @@ func (b fetchedBatch) eachSelected(visit func(*record.Record) error) error {
 
 // connectReader must be called after the offsets to read have been looked up. The caller closes the result.
 func (t *topic) connectReader(ctx context.Context) (*clusterlog.Cluster, error) {
-	reader, err := clusterlog.ConnectQuietly(ctx, t.admin.Env(), t.settings)
+	// The bootstrap server may have failed since the command started.
+	settings := maps.Clone(t.settings)
+	settings["bootstrap.servers"] = strings.Join(append([]string{settings["bootstrap.servers"]}, t.brokers...), ",")
+	reader, err := clusterlog.ConnectQuietly(ctx, t.admin.Env(), settings)
 	if err != nil {
 		return nil, err
 	}

@@ -13,9 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"tidemark/internal/base/await"
 )
 
@@ -58,21 +55,13 @@ func (s *replayStore) open(target *topic) {
 	s.progress = &groupStore{target: target, group: ReplayGroupPrefix + idFor(s.command, target), omitsOffsets: true}
 }
 
-// checkAccess sends a heartbeat of an unknown member, which needs the same permission as a commit but changes nothing.
+// checkAccess returns an error if the groups cannot be written. It changes nothing.
 func (s *replayStore) checkAccess(ctx context.Context) error {
 	g := s.progress
 	if g.lacksOffsetsTopic(ctx) {
 		return errNoOffsetsTopic
 	}
-	err := g.target.retry(ctx, func() error {
-		request := kmsg.HeartbeatRequest{Group: g.group, MemberID: "log-replay"}
-		response, err := request.RequestWith(ctx, g.target.admin)
-		if err == nil && response.ErrorCode == kerr.GroupAuthorizationFailed.Code {
-			return kerr.GroupAuthorizationFailed
-		}
-		return err
-	})
-	if err != nil {
+	if err := g.target.retry(ctx, func() error { return g.heartbeat(ctx) }); err != nil {
 		return fmt.Errorf("check the access to group %s: %w", g.group, err)
 	}
 	return nil

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -27,6 +29,7 @@ type topic struct {
 
 	// These are set by lookUp.
 	cluster    string
+	brokers    []string // their addresses
 	id         kadm.TopicID
 	partitions []kmsg.MetadataResponseTopicPartition
 	leaders    *cli.Leaders
@@ -88,6 +91,10 @@ func (t *topic) lookUp(ctx context.Context, partitions int) error {
 			return err
 		case t.leaders != nil && cli.IsRecreated(kafka.UUID(t.id), found.TopicID):
 			return cli.Permanent(cli.ErrRecreated)
+		}
+		t.brokers = nil
+		for _, b := range response.Brokers {
+			t.brokers = append(t.brokers, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
 		}
 		if response.ClusterID != nil {
 			t.cluster = *response.ClusterID

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/client/clusterlog"
+	"tidemark/internal/base/await"
 	"tidemark/internal/base/parallel"
 	"tidemark/record"
 )
@@ -187,9 +188,10 @@ func (w *writer) eachInTarget(ctx context.Context, visit func(*topicReader, *par
 // topicReader reads the offsets of a topic that were looked up before its first use. It connects only if needed,
 // and is safe for concurrent use.
 type topicReader struct {
-	topic     *topic
-	connect   func() (*clusterlog.Cluster, error)
-	connected *clusterlog.Cluster
+	topic      *topic
+	connecting await.Mutex // unlike the wait in a sync.Once, this one lets simulated time pass
+	connect    func() (*clusterlog.Cluster, error)
+	connected  *clusterlog.Cluster
 }
 
 func (t *topic) newReader(ctx context.Context) *topicReader {
@@ -208,7 +210,9 @@ func (r *topicReader) close() {
 }
 
 func (r *topicReader) open(partition int32, offsets offsetRange) (clusterSource, error) {
+	r.connecting.Lock()
 	cluster, err := r.connect()
+	r.connecting.Unlock()
 	if err != nil {
 		return clusterSource{}, err
 	}
