@@ -37,7 +37,8 @@ func TestReplaySurvivesLeaderChanges(t *testing.T) {
 			c.EndFaults(t)
 			c.WaitInSync(t, "copy")
 			want, copied := readCluster(t, c, "cat --topic orders", nil), readCluster(t, c, "cat --topic copy", nil)
-			if strings.ReplaceAll(copied.Stdout, "copy-", "orders-") != want.Stdout || strings.Count(want.Stdout, "\n") != 120 {
+			if strings.ReplaceAll(copied.Stdout, "copy-", "orders-") != want.Stdout ||
+				strings.Count(want.Stdout, "\n") != 120 {
 				t.Errorf("got %+v, want %+v", copied, want)
 			}
 		}
