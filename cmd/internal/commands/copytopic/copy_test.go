@@ -597,12 +597,12 @@ func TestEachResponseCountsAsProgress(t *testing.T) {
 	f := newFixture(t, smallBatches)
 	c := f.client(kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ManualFlushing())
 	var want []string
-	for i := range 2*maxWindowBatches + 4 {
-		want = append(want, fmt.Sprintf("%-100d", i))
+	for i := range maxWindowBatches + 2 {
+		want = append(want, fmt.Sprintf("%-200d", i)) // one fits in a batch of the target
 		c.Produce(t.Context(), kgo.StringRecord(want[i]), nil)
 	}
 	must.Succeed(t, c.Flush(t.Context()))
-	failure := f.Inject(kmsg.Produce, tidemarktest.Fault{Match: writes(2*maxWindowBatches + 2), Times: 1,
+	failure := f.Inject(kmsg.Produce, tidemarktest.Fault{Match: writes(maxWindowBatches + 1), Times: 1,
 		Err: kerr.NotEnoughReplicas})
 	f.succeeds("--timeout 1ns --checkpoint-file " + filepath.Join(t.TempDir(), "progress"))
 	f.expectTarget(want...)
