@@ -3,6 +3,8 @@ package copytopic
 import (
 	"context"
 	"maps"
+
+	"tidemark/internal/kafka"
 )
 
 // sourceMarks has an offset for each source partition. A topic that was created again has other keys.
@@ -48,13 +50,33 @@ func (r *Replay) NewerOffsets() (n int64) {
 	if !r.resumed {
 		return 0
 	}
-	seen := sourceMarks{}
-	maps.Copy(seen, r.plan.Seen)
-	for _, s := range r.plan.Sources {
-		seen[s.key()] = max(seen[s.key()], s.End) // the survey may have waited for a transaction
-	}
+	seen := r.plan.examined()
 	for _, s := range r.selection.Sources {
 		n += max(s.End-seen[s.key()], 0)
 	}
 	return n
+}
+
+// DeletedOffsets returns how many offsets the sources have both gained and lost between the preceding plan and this one.
+func (r *Replay) DeletedOffsets(logStart func(kafka.TopicPartition) int64) (n int64) {
+	if r.previous == nil {
+		return 0
+	}
+	seen := r.previous.plan.examined()
+	for _, s := range r.selection.Sources {
+		if s.End > seen[s.key()] {
+			n += max(min(logStart(s.Name()), s.End)-seen[s.key()], 0)
+		}
+	}
+	return n
+}
+
+// examined returns the offsets up to which the survey of a plan has read.
+func (p *replayPlan) examined() sourceMarks {
+	seen := sourceMarks{}
+	maps.Copy(seen, p.Seen)
+	for _, s := range p.Sources {
+		seen[s.key()] = max(seen[s.key()], s.End) // the survey may have waited for a transaction
+	}
+	return seen
 }

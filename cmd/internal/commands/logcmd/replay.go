@@ -18,6 +18,7 @@ import (
 	"tidemark/cmd/internal/commands/copytopic"
 	"tidemark/internal/human/shell"
 	"tidemark/internal/kafka"
+	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/target"
 )
 
@@ -224,6 +225,7 @@ func (r *replayRun) carryOut(s *selection, described copytopic.Selection, follow
 			func(n int64) (func(int64), func()) { return r.OffsetsProgress("replay", n) })
 	}
 	r.omitLost(r.writer.Status())
+	r.omitDeleted(s)
 	r.printResult(r.writer.Status(), err)
 	r.lossesReported = len(r.omitted.failing())
 	return err == nil, err
@@ -291,6 +293,21 @@ func (r *replayRun) omitLost(s copytopic.ReplayStatus) {
 		r.omit(target.OmitPartitions(target.Gap, r.flags.as, nil, "the source no longer has %s that the replay had "+
 			"selected but not yet written; retention, compaction or DeleteRecords may have removed them",
 			numFmt.Count(s.Lost, "record")))
+	}
+}
+
+// omitDeleted reports the offsets that --catch-up has come too late for. Like omitLost, it does not prevent a write.
+func (r *replayRun) omitDeleted(s *selection) {
+	targets := s.targetsByName()
+	n := r.writer.DeletedOffsets(func(name kafka.TopicPartition) int64 {
+		t := targets[name]
+		extent, _ := inspect.ReadExtent(s.FS, t, s.configOf(t)) // the survey has reported an unreadable log
+		return extent.Start
+	})
+	if n > 0 {
+		r.omit(target.OmitPartitions(target.Gap, r.flags.as, nil, "retention or DeleteRecords has removed %s that the "+
+			"source received after the last run, and any selected records among them; catch up more often",
+			numFmt.Count(n, "offset")))
 	}
 }
 

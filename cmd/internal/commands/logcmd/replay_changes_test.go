@@ -109,6 +109,23 @@ func TestReplayCatchesUp(t *testing.T) {
 	s.expect(flags+" --catch-up", 2, "already has records")
 }
 
+func TestCatchUpReportsRecordsThatWereDeletedUnread(t *testing.T) {
+	t.Parallel()
+	s := newReplayScene(t)
+	s.create("a", 1)
+	const flags = "--topic a --as b --apply --catch-up"
+	want := s.fill("a", 1, 3)
+	s.expect(flags, 0, "wrote 3 records")
+	want = append(want, s.fill("a", 1, 5)[2:]...)
+	s.deleteBefore("a", 0, 5)
+	s.expect(flags, 1, "wrote 3 records", "has removed 2 offsets")
+	s.expect(flags, 0, "nothing to do")
+	want = append(want, s.fill("a", 1, 1)...)
+	s.deleteBefore("a", 0, 8)
+	s.expect(flags, 0, "wrote 1 record")
+	s.expectRecords("b", want...)
+}
+
 // The target is also the source, and gets a new record after each kill.
 func TestCatchUpAfterKills(t *testing.T) {
 	t.Parallel()

@@ -235,13 +235,18 @@ func (r *replayRun) hasSkippedRecords() bool {
 	})
 }
 
-// readSources implements [copytopic.Selection.Read]. Unlike a search, it must stop when a partition fails.
-func (s *selection) readSources(what string, sources []copytopic.ReplaySource,
-	each func(int, copytopic.BatchScan) error) error {
+func (s *selection) targetsByName() map[kafka.TopicPartition]target.Target {
 	byName := map[kafka.TopicPartition]target.Target{}
 	for _, t := range s.targets {
 		byName[t.TopicPartition()] = t
 	}
+	return byName
+}
+
+// readSources implements [copytopic.Selection.Read]. Unlike a search, it must stop when a partition fails.
+func (s *selection) readSources(what string, sources []copytopic.ReplaySource,
+	each func(int, copytopic.BatchScan) error) error {
+	byName := s.targetsByName()
 	limit := func(wanted inspect.CatOptions, source copytopic.ReplaySource) inspect.CatOptions {
 		if source.End < math.MaxInt64 {
 			wanted.FromOffset, wanted.ToOffset = &source.Start, &source.End
