@@ -28,6 +28,7 @@ type ReplayOptions struct {
 	Writes                       bool // Write will be called
 	NewTimestamps, AllowDeletion bool
 	Overwrite                    bool // a compacted target may have records
+	CatchUp                      bool // later runs continue from this one, so it saves even a plan without records
 	// Again distinguishes replays of the same selection.
 	Again string
 }
@@ -193,7 +194,7 @@ func (r *Replay) hasAll(p *partition) bool { return p.Records >= r.plan.Records[
 // Check returns an error if the remaining records should not be written to the target. It changes nothing.
 func (r *Replay) Check(ctx context.Context) error {
 	switch {
-	case r.remaining.total() == 0:
+	case r.remaining.total() == 0 && (r.resumed || !r.options.CatchUp):
 		return nil
 	case !r.targetExists():
 		r.planNewTopic()
@@ -207,7 +208,7 @@ func (r *Replay) Check(ctx context.Context) error {
 func (r *Replay) Write(ctx context.Context, partial string, heldBack bool,
 	progress func(records int64) (add func(int64), end func())) error {
 	if !r.resumed {
-		if r.remaining.total() == 0 && r.previous == nil {
+		if r.remaining.total() == 0 && !r.options.CatchUp {
 			return nil
 		}
 		r.plan.Partial, r.plan.HeldBack = partial, heldBack

@@ -53,7 +53,6 @@ type replayFlags struct {
 	as            string
 	target        cli.Connection
 	commitAborted bool
-	catchUp       bool
 }
 
 func replayCommand(o *options) *cobra.Command {
@@ -68,7 +67,7 @@ func replayCommand(o *options) *cobra.Command {
 	f.BoolVar(&flags.Writes, "apply", false, "write the records; without this flag, only count them")
 	f.StringVar(&flags.target.Bootstrap, "target-server", "", "write to the cluster at `HOST:PORT` (default: the source)")
 	f.StringVar(&flags.target.File, "target-config", "", "`FILE` with the client settings for the target")
-	f.BoolVar(&flags.catchUp, "catch-up", false, "also write the records that have arrived since the last run")
+	f.BoolVar(&flags.CatchUp, "catch-up", false, "also write the records that have arrived since the last run")
 	f.StringVar(&flags.Again, "again", "", "write the records once more for each new `NAME`")
 	f.Lookup("again").NoOptDefVal = secondReplay
 	f.BoolVar(&flags.Overwrite, "overwrite", false, "let old values replace newer ones in a compacted target")
@@ -104,6 +103,8 @@ func (f *replayFlags) checkReplay() error {
 		return fmt.Errorf("--as %s: only the brokers write to that topic", f.as)
 	case f.Timeout <= 0:
 		return fmt.Errorf("--timeout %s is not valid: use a positive duration, such as 5m", f.Timeout)
+	case f.CatchUp && strings.EqualFold(strings.TrimPrefix(f.from, "time:"), inspect.Latest):
+		return errors.New("--from latest would skip the newer records in every run of --catch-up: pass --from now instead")
 	case !f.committed() && !f.commitAborted:
 		return errors.New("--isolation read_uncommitted also selects the records of aborted and open transactions, which " +
 			"every consumer of the target would see as committed: pass --commit-aborted if you want that")
@@ -186,7 +187,7 @@ func (r *replayRun) run(args []string) error {
 		return err
 	}
 	described := r.describeSelection(s)
-	if r.flags.catchUp && r.writer.Status().Resumed {
+	if r.flags.CatchUp && r.writer.Status().Resumed {
 		if done, err := r.carryOut(s, described, true); !done {
 			return err
 		}
@@ -245,7 +246,7 @@ func summarizeOmissions(all []target.Omission) (partial string, heldBack bool) {
 
 // newerOffsets does not count the replay's own output.
 func (r *replayRun) newerOffsets(s copytopic.ReplayStatus) int64 {
-	if r.flags.catchUp {
+	if r.flags.CatchUp {
 		return 0
 	}
 	n := r.writer.NewerOffsets()
@@ -261,7 +262,7 @@ func (r *replayRun) newerOffsets(s copytopic.ReplayStatus) int64 {
 func (r *replayRun) flagsOfFirstRun() selectionFlags {
 	flags, saved := r.flags.selectionFlags, r.writer.Status()
 	text := func(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z") }
-	if saved.Resumed && !r.flags.catchUp {
+	if saved.Resumed && !r.flags.CatchUp {
 		fmt.Fprintln(r.Env.Stderr, "note: this command has run before, so it uses the times and end offsets of its first run")
 	} else if saved.FromMs != nil || saved.ToMs != nil {
 		fmt.Fprintln(r.Env.Stderr, "note: this command has run before, so it uses the times of its first run")
@@ -281,7 +282,7 @@ func (r *replayRun) omitEarlier(s copytopic.ReplayStatus) {
 		r.omit(target.OmitPartitions(target.Gap, r.flags.as, nil, "the selection of the first run was partial: %s",
 			s.Partial))
 	}
-	if s.HeldBack && !r.flags.catchUp {
+	if s.HeldBack && !r.flags.CatchUp {
 		r.omit(target.OmitPartitions(target.OpenTransaction, r.flags.as, nil, "the selection of the first run was "+
 			"partial, because an open transaction held back records; to write those, add --catch-up"))
 	}

@@ -126,6 +126,23 @@ func TestCatchUpReportsRecordsThatWereDeletedUnread(t *testing.T) {
 	s.expectRecords("b", want...)
 }
 
+func TestCatchUpSavesARunWithoutRecords(t *testing.T) {
+	t.Parallel()
+	s := newReplayScene(t)
+	s.create("a", 1)
+	const flags = "--topic a --as b --apply --catch-up --from now"
+	s.expect(flags, 0, "created topic b", "wrote 0 records")
+	want := s.produce(&kgo.Record{Topic: "a", Value: []byte("later"), Timestamp: time.Now()})
+	s.expect(flags, 0, "wrote 1 record")
+	s.expectRecords("b", want...)
+	s.expect("--topic a --as b --catch-up --from latest", 2, "pass --from now")
+
+	// Such a run must not let the next one overwrite values.
+	s.create("c", 1, "cleanup.policy=compact")
+	s.produce(&kgo.Record{Topic: "c", Key: []byte("k")})
+	s.expect("--topic a --as c --apply --catch-up --key-equals k", 2, "pass --overwrite")
+}
+
 // The target is also the source, and gets a new record after each kill.
 func TestCatchUpAfterKills(t *testing.T) {
 	t.Parallel()

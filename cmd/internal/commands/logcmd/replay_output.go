@@ -53,8 +53,8 @@ func (r *replayRun) printSources(s *selection, status copytopic.ReplayStatus) {
 
 func (r *replayRun) emitResult(s copytopic.ReplayStatus, applied, failed bool) {
 	result := replayResult{Type: "replay", Topic: r.flags.as, Partitions: s.Partitions,
-		NewTopic: s.NewTopic && s.Selected > 0, Configs: map[string]string{}, ByKey: len(s.ByKey) > 0, FromMs: s.FromMs,
-		ToMs: s.ToMs, Records: s.Selected, Earlier: s.Earlier, Written: s.Written, Applied: applied,
+		NewTopic: s.NewTopic && (s.Selected > 0 || r.flags.CatchUp), Configs: map[string]string{}, ByKey: len(s.ByKey) > 0,
+		FromMs: s.FromMs, ToMs: s.ToMs, Records: s.Selected, Earlier: s.Earlier, Written: s.Written, Applied: applied,
 		Complete:     !failed && s.Earlier+s.Written == s.Selected && len(r.printOmitted()) == 0,
 		NewerOffsets: r.newerOffsets(s)}
 	s.NewConfigs.ApplyTo(result.Configs)
@@ -111,8 +111,9 @@ func (r *replayRun) printResultText(s copytopic.ReplayStatus) {
 	remaining := s.Selected - s.Earlier - s.Lost
 	switch {
 	case s.Generation > 0 && s.Earlier == s.Selected:
-		fmt.Fprintf(w, "nothing to do: earlier runs have written the selected records to topic %s\n", topic)
+		fmt.Fprintf(w, "nothing to do: the source has no selected records that topic %s has not received\n", topic)
 		return
+	case s.Selected == 0 && r.flags.CatchUp: // the run still creates the topic, and saves its times
 	case s.Selected == 0:
 		fmt.Fprintln(w, "no records are selected, so there is nothing to replay")
 		return
