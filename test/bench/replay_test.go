@@ -129,32 +129,32 @@ func (r *replayRun) writeDay(dir string, size int64) (selected, records int64) {
 }
 
 func (r *replayRun) window(size, selected int64) string {
-	table := fmt.Sprintf("| 1%% of a day of %s | records found | time, s | ÷ kcat | share of the topic fetched | "+
-		"peak memory |\n|---|---:|---:|---:|---:|---:|\n", human.FormatBytes(size))
+	table := fmt.Sprintf("| 1%% of a day of %s | records found | time, s | ÷ kcat | share of the topic fetched |\n"+
+		"|---|---:|---:|---:|---:|\n", human.FormatBytes(size))
 	from, to := fmt.Sprint(windowFrom), fmt.Sprint(windowTo)
 	var baseline time.Duration
-	add := func(name string, u usage, found int64, fetchedAndMemory string) {
+	add := func(name string, u usage, found int64, fetched string) {
 		if baseline == 0 {
 			baseline = u.wall
 		}
 		table += fmt.Sprintf("| %s | %d of %d | %s | **%s** | %s |\n", name, found, selected, number(u.wall.Seconds()),
-			number(u.wall.Seconds()/baseline.Seconds()), fetchedAndMemory)
+			number(u.wall.Seconds()/baseline.Seconds()), fetched)
 	}
 	kcat := func(offsets ...string) (usage, int64) {
 		return r.countLines(exec.Command("bash", append([]string{"-c", kcatWindow, "bash", r.addr, "day", from, to},
 			offsets...)...))
 	}
 	u, found := kcat("-o", "beginning")
-	add("kcat reads and filters the topic", u, found, "100% | —")
+	add("kcat reads and filters the topic", u, found, "100%")
 	u, found = kcat("-o", "s@"+from, "-o", "e@"+to)
-	add("kcat between two timestamp lookups", u, found, "— | —")
+	add("kcat between two timestamp lookups", u, found, "—")
 
 	selection := []string{"--topic", "day", "--from", from, "--to", to, "--header", "version=" + badVersion}
 	exact := func(name string, u usage, found int64) {
 		if found != selected {
 			r.b.Fatalf("%s has %d records, want %d", name, found, selected)
 		}
-		add(name, u, found, number(100*float64(u.readBytes)/float64(size))+"% | "+human.FormatBytes(u.peakBytes))
+		add(name, u, found, number(100*float64(u.readBytes)/float64(size))+"%")
 	}
 	u, found = r.countLines(r.command("log cat", selection...))
 	exact("`log cat`", u, found)
@@ -164,17 +164,16 @@ func (r *replayRun) window(size, selected int64) string {
 }
 
 func (r *replayRun) wholeTopic(size, records int64) string {
-	table := fmt.Sprintf("| A whole topic of %s | time, s | ÷ `copy-topic` | CPU, s | peak memory |\n"+
-		"|---|---:|---:|---:|---:|\n", human.FormatBytes(size))
+	table := fmt.Sprintf("| A whole topic of %s | time, s | ÷ `copy-topic` | CPU, s |\n|---|---:|---:|---:|\n",
+		human.FormatBytes(size))
 	copied := runTool(r.b, r.command("copy-topic --topic small --as copied --from", r.addr))
 	replayed := runTool(r.b, r.command("log replay --apply --topic small --as replayed"))
 	for i, u := range []usage{copied, replayed} {
 		if got := r.records([]string{"copied", "replayed"}[i]); got != records {
 			r.b.Fatalf("got %d records, want %d", got, records)
 		}
-		table += fmt.Sprintf("| `%s` | %s | **%s** | %s | %s |\n", []string{"copy-topic", "log replay"}[i],
-			number(u.wall.Seconds()), number(u.wall.Seconds()/copied.wall.Seconds()), number(u.cpu.Seconds()),
-			human.FormatBytes(u.peakBytes))
+		table += fmt.Sprintf("| `%s` | %s | **%s** | %s |\n", []string{"copy-topic", "log replay"}[i],
+			number(u.wall.Seconds()), number(u.wall.Seconds()/copied.wall.Seconds()), number(u.cpu.Seconds()))
 	}
 	return table
 }
