@@ -58,8 +58,8 @@ func TestJSONFields(t *testing.T) {
 	for _, c := range golden.Cases(t, "06-transactions", "10-crash-flip-middle", "11-legacy-v1", "12-shapes", "13-data") {
 		for _, command := range []string{
 			"ls", "ls --segments", "find --time 0 --explain", "find --offset 30 --explain", "find --time max --explain",
-			"cat --control", "verify", "repair", "stats", "txns", "cache", "export -o " + t.TempDir(),
-			"histogram", "histogram --exact", "top", "diff " + dirOf(t, c),
+			"cat --control --isolation read_uncommitted", "verify", "repair", "stats", "txns", "cache",
+			"export -o " + t.TempDir(), "histogram", "histogram --exact", "top", "diff " + dirOf(t, c),
 		} {
 			addOutput(t, fields, dirOf(t, c), "log "+command)
 		}
@@ -78,7 +78,9 @@ func TestJSONFields(t *testing.T) {
 	}
 	tiered := tiertest.CopyGolden(t)
 	config := " --config " + tiered.Config
-	for _, command := range []string{"ls", "ls --segments", "find --time 0 --explain", "verify --deep"} {
+	for _, command := range []string{
+		"ls", "ls --segments", "find --time 0 --explain", "find --time max", "verify --deep",
+	} {
 		addOutput(t, fields, tiered.Dir, "log "+command+config)
 		addOutput(t, fields, tiered.Root+"/kafka", "log "+command+config)
 	}
