@@ -57,7 +57,7 @@ func (r *Replay) NewerOffsets() (n int64) {
 	return n
 }
 
-// DeletedOffsets returns how many offsets the sources have both gained and lost between the preceding plan and this one.
+// DeletedOffsets returns how many offsets the sources have both gained and lost since the preceding plan.
 func (r *Replay) DeletedOffsets(logStart func(kafka.TopicPartition) int64) (n int64) {
 	if r.previous == nil {
 		return 0

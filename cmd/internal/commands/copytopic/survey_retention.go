@@ -57,7 +57,7 @@ func (b fetchedBatch) maxTimestampFrom(offset int64) (int64, error) {
 	if b.Magic == 2 && offset <= b.BaseOffset {
 		return b.MaxTimestamp, nil
 	}
-	ms := int64(record.NoTimestamp)
+	ms := record.NoTimestamp
 	err := eachRecord(b.data, func(r *record.Record) error {
 		if r.Offset >= offset {
 			ms = max(ms, r.Timestamp)
