@@ -43,7 +43,7 @@ func TestParquetInOtherReaders(t *testing.T) {
 		records[i].Value, records[i].Headers = bytes.Repeat(records[i].Value, 4000), headers[:i%3]
 	}
 	writeRecords(t, large, record.BuilderOptions{}, 10, records)
-	byKafka := "--isolation read_committed"
+	byKafka := "--fail-if-partial=false" // one of these logs ends in an open transaction
 	for _, name := range []string{"01-empty", "06-transactions", "07-compacted", "11-legacy-mixed", "12-shapes"} {
 		byKafka += " " + golden.Load(t, name).TreePath(t, golden.Dir0)
 	}
