@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -21,6 +20,7 @@ import (
 	"tidemark/internal/broker/ids"
 	"tidemark/internal/kafka"
 	"tidemark/record"
+	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/must"
 	"tidemark/tidemarktest"
 )
@@ -90,26 +90,15 @@ func (f *fixture) expectTarget(want ...string) {
 	}
 }
 
-type lockedBuilder struct {
-	sync.Mutex
-	text strings.Builder
-}
-
-func (b *lockedBuilder) Write(p []byte) (int, error) {
-	b.Lock()
-	defer b.Unlock()
-	return b.text.Write(p)
-}
-
 func (f *fixture) run(ctx context.Context, succeeds bool, flags string, want ...string) {
 	f.t.Helper()
-	var out lockedBuilder
+	var out brokertest.SharedLog
 	c := Command(&cli.Env{Stdout: &out, Stderr: &out, Now: time.Now})
 	c.SilenceUsage = true
 	c.SetErr(&out)
 	c.SetArgs(strings.Fields("--topic in --as out --from " + f.Addr() + " --bootstrap-server " + f.Addr() + " " + flags))
 	err := c.ExecuteContext(ctx)
-	text := out.text.String()
+	text := out.String()
 	if (err == nil) != succeeds || strings.Contains(text, "delete it") ||
 		slices.ContainsFunc(want, func(part string) bool { return !strings.Contains(text, part) }) {
 		f.t.Fatalf("copy-topic %s: %v, want success %t and %q in\n%s", flags, err, succeeds, want, text)

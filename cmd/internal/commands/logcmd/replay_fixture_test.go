@@ -8,7 +8,6 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/must"
 	"tidemark/tidemarktest"
@@ -160,7 +160,7 @@ func (s *replayScene) replayAndKill(flags string, bytes int64) (output string, s
 
 // replayUntil runs the command, in which "_ago" stands for " ago".
 func (s *replayScene) replayUntil(ctx context.Context, flags string, options ...kgo.Opt) (output string, status int) {
-	var out lockedText
+	var out brokertest.SharedLog
 	env := &cli.Env{Stdout: &out, Stderr: &out, Now: func() time.Time { return s.now }, ClientOptions: options}
 	if !strings.HasPrefix(flags, "/") {
 		flags += " --bootstrap-server " + s.addr
@@ -204,23 +204,6 @@ func (s *replayScene) interrupt(flags string) {
 	if output, status := s.replayUntil(ctx, flags); status == 0 {
 		s.Fatalf("%s was not interrupted:\n%s", flags, output)
 	}
-}
-
-type lockedText struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *lockedText) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
-
-func (l *lockedText) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
 }
 
 // A killer cuts all connections of a command, even in the middle of a request.

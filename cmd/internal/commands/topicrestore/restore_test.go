@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -23,6 +22,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/backup"
 	"tidemark/record"
+	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/restoretest"
 	"tidemark/tidemarktest"
@@ -34,20 +34,8 @@ type fixture struct {
 	broker *tidemarktest.Broker
 }
 
-// output collects what the goroutines of a command print.
-type output struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (o *output) Write(p []byte) (int, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.text.Write(p)
-}
-
 func runBackup(ctx context.Context, args ...string) (string, int) {
-	var out output
+	var out brokertest.SharedLog
 	c := backupcmd.Command(&cli.Env{Stdout: &out, Stderr: &out, Now: time.Now})
 	c.SilenceUsage, c.SilenceErrors = true, true
 	c.SetArgs(args[1:])
@@ -55,7 +43,7 @@ func runBackup(ctx context.Context, args ...string) (string, int) {
 	if err := c.ExecuteContext(ctx); err != nil && !errors.As(err, &exit) {
 		return err.Error(), -1
 	}
-	return out.text.String(), exit.Code
+	return out.String(), exit.Code
 }
 
 func newFixture(t *testing.T, settings ...string) fixture {
