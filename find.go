@@ -51,7 +51,8 @@ var ErrPartial = errors.New("the result is partial")
 // reaches them. The caller may keep and modify the bytes of a Record.
 //
 // By default it returns only committed records. The last result is [ErrPartial] if an open transaction holds a match
-// back, or if compaction has passed q.To, so that later records may have replaced some of the range.
+// back, or if compaction has passed q.To, so that later records may have replaced some of the range. If the
+// directory does not record how far a log is compacted, as on a follower, a gap in the offsets counts as compaction.
 //
 // After [ErrCorrupt], the caller may continue the iteration to get the matches after the corruption. Any other error
 // ends it: [ErrClosed], the error of ctx, or an I/O error.
@@ -81,7 +82,7 @@ func (l *Log) Find(ctx context.Context, q Query) iter.Seq2[Record, error] {
 		if !wanted {
 			return
 		}
-		if err := cmp.Or(l.checkHeldBack(ctx, q, s.Filter, end), l.checkCompacted(ctx, q)); err != nil {
+		if err := cmp.Or(l.checkHeldBack(ctx, q, s.Filter, end), l.checkCompacted(ctx, s.Filter, end)); err != nil {
 			yield(Record{}, err)
 		}
 	}
@@ -89,18 +90,18 @@ func (l *Log) Find(ctx context.Context, q Query) iter.Seq2[Record, error] {
 
 // content returns the test for everything but the time range.
 func (q *Query) content() func(*record.Header, *record.Record) bool {
-	var headers []filter.Header
+	content := filter.Content{Producers: q.Producers}
 	for _, h := range q.Headers {
 		wanted := filter.Header{Name: h.Key}
 		if h.Value != nil {
 			wanted.Values = [][]byte{h.Value}
 		}
-		headers = append(headers, wanted)
+		content.Headers = append(content.Headers, wanted)
 	}
 	keys := [][]byte{q.Key}
 	return func(h *record.Header, r *record.Record) bool {
 		hasKey := q.Key == nil || filter.HasKey(keys, r)
-		return (hasKey && filter.HasHeaders(headers, r) && filter.HasProducer(q.Producers, h)) != q.Invert
+		return (hasKey && content.Matches(h, r)) != q.Invert
 	}
 }
 
@@ -146,8 +147,9 @@ func (l *Log) checkHeldBack(ctx context.Context, q Query, searched filter.Filter
 	return err
 }
 
-func (l *Log) checkCompacted(ctx context.Context, q Query) error {
-	if q.To.IsZero() {
+// checkCompacted tests whether compaction has passed the time range of a finished search.
+func (l *Log) checkCompacted(ctx context.Context, searched filter.Filter, end int64) error {
+	if searched.Latest == math.MaxInt64 {
 		return nil
 	}
 	name, _ := layout.PartitionDirAt(l.reader.Dir())
@@ -156,9 +158,13 @@ func (l *Log) checkCompacted(ctx context.Context, q Query) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	cleanedTo := cleaned[kafka.TopicPartition{Topic: name.Topic, Partition: name.Partition}]
-	earliest, err := logsearch.EarliestCompleteEnd(ctx, l.reader, cleanedTo)
-	if err != nil || earliest == 0 || clampedMillis(q.To) >= earliest {
+	// The store's configs need not be those with which the log was written, so they cannot rule compaction out.
+	compacts := l.reader.Config().CleanupPolicy.Compact()
+	compaction := logsearch.Compaction{Compacts: compacts, PolicyKnown: compacts,
+		CleanedTo: cmp.Or(cleaned[kafka.TopicPartition{Topic: name.Topic, Partition: name.Partition}], -1)}
+	searched.From, searched.To = l.StartOffset(), end
+	earliest, err := compaction.EarliestCompleteEnd(ctx, l.reader, searched, end)
+	if err != nil || earliest == 0 {
 		return err
 	}
 	return fmt.Errorf("%w: compaction has passed the end of the range; the earliest time that can be answered is %s",

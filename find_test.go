@@ -298,3 +298,50 @@ func TestFindByHeadersInACompactedLog(t *testing.T) {
 		}
 	}
 }
+
+// A follower that copies a compacted log has no entry in the cleaner's checkpoint, so only gaps show the compaction.
+func TestFindInACopyOfACompactedLog(t *testing.T) {
+	for name, c := range map[string]struct {
+		offsets []int64 // each record has its offset as its time, in seconds
+		corrupt bool    // the third batch fails its checksum
+		partial bool
+	}{
+		"no gap":                  {offsets: []int64{0, 1, 2, 3, 4, 5}},
+		"a gap in the range":      {offsets: []int64{0, 1, 2, 3, 5}, partial: true},
+		"a gap at its start":      {offsets: []int64{0, 1, 2, 4, 5}, partial: true},
+		"a gap before the range":  {offsets: []int64{0, 2, 3, 4, 5}},
+		"corruption is not a gap": {offsets: []int64{0, 1, 2, 3, 4, 5}, corrupt: true},
+		"a gap after corruption":  {offsets: []int64{0, 1, 2, 3, 5}, corrupt: true, partial: true},
+	} {
+		for _, hasCheckpoint := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s, checkpoint %t", name, hasCheckpoint), func(t *testing.T) {
+				fsys := vfs.NewMem()
+				must.Succeed(t, fsys.MkdirAll("/logs/t-0", 0o755))
+				for i, offset := range c.offsets {
+					o := record.DefaultBuilderOptions()
+					o.BaseOffset = offset
+					b := record.NewBuilder(o)
+					must.Succeed(t, b.Append(at.Add(time.Duration(offset)*time.Second).UnixMilli(), nil, []byte("v"), nil))
+					batch := b.Bytes()
+					if c.corrupt && i == 2 {
+						batch[len(batch)-1]++
+					}
+					must.Succeed(t, vfs.WriteFileAtomic(fsys, "/logs/t-0/"+layout.FileName(offset, layout.Log), batch))
+				}
+				if hasCheckpoint {
+					must.Succeed(t, checkpoint.WriteOffsets(fsys, "/logs/"+checkpoint.CleanerOffsetFile, nil))
+				}
+				s := must.Value(OpenReadOnly("/logs", Options{FS: fsys}))
+				defer closeStore(t, s)
+				var last error
+				q := Query{From: at.Add(3 * time.Second), To: at.Add(5 * time.Second), ReadUncommitted: true}
+				for _, err := range must.Value(s.Log("t", 0)).Find(t.Context(), q) {
+					last = err
+				}
+				if errors.Is(last, ErrPartial) != c.partial || !c.partial && last != nil {
+					t.Errorf("the last result is %v", last)
+				}
+			})
+		}
+	}
+}

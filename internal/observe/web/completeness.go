@@ -1,38 +1,22 @@
 package web
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"time"
 
-	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/search/logsearch"
 )
 
-const (
-	transactionPollInterval = 50 * time.Millisecond
-	compactionCheckTime     = 5 * time.Second
-)
+const compactionCheckTime = 5 * time.Second
 
-// transactionWait limits how long one step waits for open transactions, in all partitions together.
-type transactionWait struct {
-	limit    time.Duration
-	canceled <-chan struct{}
-	waited   time.Duration
-}
-
-// untilStable waits for the transactions below the end of a cursor. It reports whether the cursor can advance.
-func (w *transactionWait) untilStable(p Partition, cursor partitionCursor) bool {
-	for p.StableOffset() < cursor.End && w.waited < w.limit {
-		select {
-		case <-w.canceled:
-			return false
-		case <-time.After(transactionPollInterval):
-			w.waited += transactionPollInterval
-		}
-	}
-	return p.StableOffset() > cursor.Next
+// awaitStable waits for the transactions below the end of a cursor. It reports whether the cursor can advance.
+func (r *recordReader) awaitStable(p Partition, cursor partitionCursor) bool {
+	err := r.wait.Until(func() (bool, error) { return p.StableOffset() >= cursor.End, nil })
+	return !errors.Is(err, context.Canceled) && p.StableOffset() > cursor.Next
 }
 
 // checkCompaction notes in the result if compaction has passed the end of the time range. Later records may then have
@@ -47,38 +31,21 @@ func (r *recordReader) checkCompaction(ctx context.Context, p Partition) error {
 	if err != nil {
 		return fmt.Errorf("cannot tell whether compaction has passed the time range: %w", err)
 	}
-	if r.Span.Latest+1 < ms {
+	if ms > 0 {
 		r.result.Usage.add(&usage{EarliestEndMs: ms})
 	}
 	return nil
 }
 
-// earliestCompleteEnd relies on the cleaner's position. A replica that has never been cleaned may still be the copy of
-// a compacted log, so there a gap in the offsets counts as evidence, as in "log cat".
 func (r *recordReader) earliestCompleteEnd(ctx context.Context, p Partition) (int64, error) {
 	cleanedTo, err := p.CleanedTo()
-	switch {
-	case err != nil || cleanedTo == 0 && !p.Log.Config().CleanupPolicy.Compact():
-		return 0, err
-	case cleanedTo > 0:
-		return logsearch.EarliestCompleteEnd(ctx, p.Log, cleanedTo)
-	}
-	ms, err := logsearch.EarliestCompleteEnd(ctx, p.Log, p.HighWatermark)
-	if err != nil || r.Span.Latest+1 >= ms {
+	if err != nil {
 		return 0, err
 	}
-	first, _ := r.offsetRange(ctx, p)
-	next := max(first-1, p.Log.StartOffset()) // the first records of the range may be gone
-	for b, err := range p.Log.Batches(ctx, commitlog.Span{From: next, To: p.HighWatermark, SkipDeleted: true}) {
-		if err != nil {
-			return 0, err
-		}
-		if b.Count >= 0 && (b.BaseOffset > next || b.Count <= b.LastOffsetDelta()) {
-			return ms, nil
-		}
-		next = b.NextOffset()
-	}
-	return 0, nil
+	compaction := logsearch.Compaction{CleanedTo: cmp.Or(cleanedTo, -1),
+		Compacts: p.Log.Config().CleanupPolicy.Compact(), PolicyKnown: true}
+	searched := r.newSearch(p.Log.StartOffset(), p.HighWatermark).Filter
+	return compaction.EarliestCompleteEnd(ctx, p.Log, searched, p.HighWatermark)
 }
 
 // compactedRemark explains that compaction has passed the end of a time range, or returns "".

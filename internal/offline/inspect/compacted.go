@@ -3,6 +3,7 @@ package inspect
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"path/filepath"
 	"time"
 
@@ -12,14 +13,14 @@ import (
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
+	recordfilter "tidemark/internal/storage/search/filter"
+	"tidemark/internal/storage/search/logsearch"
 	"tidemark/record"
 	"tidemark/vfs"
 )
 
-// CheckCompaction returns an omission if compaction has passed the end of a range, or else nil. Records after the range
-// may then have replaced records in it. A range that reaches the end of the log still has every key.
-//
-// The cleaner's position decides. Where that is unknown, as on Kafka, a gap in the offsets counts as evidence.
+// CheckCompaction returns an omission if compaction has passed the end of a range, or else nil.
+// [logsearch.Compaction.Passed] has the rule.
 func CheckCompaction(fsys vfs.FS, t target.Target, settings *target.Settings, r Range,
 	zone *time.Location) (*target.Omission, error) {
 	if r.ToTime == nil && r.ToOffset == nil || t.Remote != nil || t.IsMetadata() { // a tiered topic is never compacted
@@ -27,7 +28,7 @@ func CheckCompaction(fsys vfs.FS, t target.Target, settings *target.Settings, r 
 	}
 	cfg, _ := settings.Topic(t)
 	state, err := compactionOf(fsys, t, cfg, settings)
-	if err != nil || !state.possible() {
+	if err != nil || !state.Possible() {
 		return nil, err
 	}
 	log, err := target.OpenForScan(fsys, t, cfg)
@@ -35,13 +36,12 @@ func CheckCompaction(fsys vfs.FS, t target.Target, settings *target.Settings, r 
 		return nil, err
 	}
 	defer log.Close()
-	c := compactionCheck{log}
-	cleanedTo, err := c.cleanedPast(r, state)
+	cleanedTo, err := state.Passed(scanSource{log}, r.Filter(log), log.EndOffset())
 	if err != nil || cleanedTo == 0 {
 		return nil, err
 	}
 	verb, advice := "has", fmt.Sprintf("the earliest --to with a complete result is offset %d", cleanedTo)
-	if state.cleanedTo < 0 {
+	if state.CleanedTo < 0 {
 		verb = "may have"
 	}
 	if r.ToTime != nil {
@@ -55,86 +55,50 @@ func CheckCompaction(fsys vfs.FS, t target.Target, settings *target.Settings, r 
 		"whose keys were written again later are missing; %s", verb, advice)), nil
 }
 
-// compactionState is what is known about the compaction of a log without reading it.
-type compactionState struct {
-	cleanedTo             int64 // the first offset that the cleaner has not seen, or -1 if that is unknown
-	compacts, policyKnown bool
-}
-
-func (s compactionState) possible() bool {
-	return s.cleanedTo > 0 || s.cleanedTo < 0 && (s.compacts || !s.policyKnown)
-}
-
 func compactionOf(fsys vfs.FS, t target.Target, cfg commitlog.Config, settings *target.Settings,
-) (s compactionState, err error) {
+) (s logsearch.Compaction, err error) {
 	if leader, ok := t.Source.(Leader); ok {
-		if s.cleanedTo, err = leader.CleanedTo(); s.cleanedTo < 0 {
-			s.compacts, s.policyKnown = leader.CleanupPolicy()
+		if s.CleanedTo, err = leader.CleanedTo(); s.CleanedTo < 0 {
+			s.Compacts, s.PolicyKnown = leader.CleanupPolicy()
 		}
 		return s, err
 	}
-	s = compactionState{cleanedTo: -1, compacts: cfg.CleanupPolicy.Compact()}
+	s = logsearch.Compaction{CleanedTo: -1, Compacts: cfg.CleanupPolicy.Compact()}
 	_, inMetadata := settings.TopicID(t)
-	s.policyKnown = s.compacts || inMetadata || t.Configs != nil
+	s.PolicyKnown = s.Compacts || inMetadata || t.Configs != nil
 	if t.LogDir != "" && t.State == layout.Live && t.Configs == nil {
 		// A partition without an entry has not been compacted here, but a replica may have copied a compacted log.
 		offsets, err := checkpoint.ReadOffsets(fsys, filepath.Join(t.LogDir, checkpoint.CleanerOffsetFile))
-		s.cleanedTo = cmp.Or(offsets[t.TopicPartition()], -1)
-		s.policyKnown = s.policyKnown || err == nil
+		s.CleanedTo = cmp.Or(offsets[t.TopicPartition()], -1)
+		s.PolicyKnown = s.PolicyKnown || err == nil
 	}
 	return s, nil
 }
 
-type compactionCheck struct{ log scan.Log }
+// scanSource is the [logsearch.Source] of a log that is opened for a scan. It skips corruption, which the search itself
+// reports.
+type scanSource struct{ log scan.Log }
 
-// gapSearchOffsets limits the search for a gap past the end of a range, if the topic may not be compacted at all.
-const gapSearchOffsets = 10_000
-
-// cleanedPast returns the offset up to which the log may be compacted, or 0 if that cannot have affected the range.
-func (c compactionCheck) cleanedPast(r Range, state compactionState) (int64, error) {
-	from, after := r.Offsets(c.log)
-	cleanedTo := state.cleanedTo
-	if cleanedTo < 0 || cleanedTo > c.log.EndOffset() {
-		cleanedTo = c.log.EndOffset()
-	}
-	if from >= min(after, cleanedTo) {
-		return 0, nil
-	}
-	after, err := c.firstAt(r.ToTime, from, min(after, cleanedTo))
-	if err != nil || after >= cleanedTo {
-		return 0, err
-	}
-	if state.cleanedTo >= 0 {
-		return cleanedTo, nil
-	}
-	if r.FromTime != nil {
-		first, err := c.firstAt(r.FromTime, from, after)
-		if err != nil {
-			return 0, err
+func (s scanSource) Batches(from, to int64) iter.Seq2[*record.Header, error] {
+	return func(yield func(*record.Header, error) bool) {
+		visit := func(h *record.Header, _ []byte) error {
+			if !yield(h, nil) {
+				return scan.ErrStop
+			}
+			return nil
 		}
-		if from, err = c.lastDataOffset(from, first); err != nil { // the first records of the range may be gone
-			return 0, err
+		options := scan.Options{Range: Range{FromOffset: &from, ToOffset: &to},
+			OnCorruption: func(error) error { return visit(nil, nil) }}
+		if err := scan.Batches(s.log, options, visit); err != nil {
+			yield(nil, err)
 		}
 	}
-	to := cleanedTo
-	if !state.policyKnown {
-		to = min(to, after+gapSearchOffsets)
-	}
-	if found, err := c.hasGap(from, to); err != nil || !found {
-		return 0, err
-	}
-	return cleanedTo, nil
 }
 
-// firstAt returns the offset of the first data record in [from, to) with a timestamp at or after ms. The result is to
-// if there is none, or if ms is nil.
-func (c compactionCheck) firstAt(ms *int64, from, to int64) (int64, error) {
-	if ms == nil {
-		return to, nil
-	}
-	first := to
-	options := quietScan(Range{FromOffset: &from, ToOffset: &to, FromTime: ms})
-	err := scan.Records(c.log, options, scan.EmptyOffsetSpan, func(part *scan.OffsetSpan) error {
+func (s scanSource) First(f recordfilter.Filter) (int64, error) {
+	first := f.To
+	options := scan.Options{Range: rangeOf(f), OnCorruption: func(error) error { return nil }}
+	err := scan.Records(s.log, options, scan.EmptyOffsetSpan, func(part *scan.OffsetSpan) error {
 		if part.Records == 0 {
 			return nil
 		}
@@ -144,66 +108,23 @@ func (c compactionCheck) firstAt(ms *int64, from, to int64) (int64, error) {
 	return first, err
 }
 
-// lastDataOffset returns the last offset of a data batch with records in [from, to), or else from.
-func (c compactionCheck) lastDataOffset(from, to int64) (int64, error) {
-	for size := int64(1); from < to; size *= 16 {
-		start, last := max(from, to-size), int64(-1)
-		options := quietScan(Range{FromOffset: &start, ToOffset: &to})
-		err := scan.Batches(c.log, options, func(h *record.Header, _ []byte) error {
-			if !h.IsControl() && h.Count != 0 {
-				last = min(h.LastOffset, to-1)
-			}
-			return nil
-		})
-		if err != nil || last >= 0 {
-			return last, err
-		}
-		to = start
+// rangeOf returns the offsets and the earliest time of a filter.
+func rangeOf(f recordfilter.Filter) Range {
+	r := Range{FromOffset: &f.From, ToOffset: &f.To}
+	if f.Timed() {
+		r.FromTime = &f.Earliest
 	}
-	return from, nil
+	return r
 }
 
-// hasGap reports whether one of the offsets [from, to) has no record.
-func (c compactionCheck) hasGap(from, to int64) (bool, error) {
-	next, found := from, false
-	options := quietScan(Range{FromOffset: &from, ToOffset: &to})
-	options.OnCorruption = func(error) error {
-		next = to // the skipped offsets are no gap
-		return nil
-	}
-	err := scan.Batches(c.log, options, func(h *record.Header, _ []byte) error {
-		if found = h.Count >= 0 && (h.BaseOffset > next || h.Count <= h.LastOffsetDelta()); found {
-			return scan.ErrStop
-		}
-		next = h.NextOffset()
-		return nil
-	})
-	return found, err
-}
-
-// quietScan returns the options of a scan beside a search, which itself reports corruption.
-func quietScan(r Range) scan.Options {
-	return scan.Options{Range: r, OnCorruption: func(error) error { return nil }}
-}
-
-// largestTimestampBefore returns the largest timestamp of the data records below an offset, or -1. It uses only the
-// isolation and the usage of o. The last records usually have that timestamp, or let the indexes skip most of the
-// others.
+// largestTimestampBefore is [logsearch.LargestTimestamp] for a target. It uses only the isolation and the usage of o.
 func largestTimestampBefore(fsys vfs.FS, t target.Target, cfg commitlog.Config, end int64, o CatOptions,
 ) (int64, error) {
-	const lastOffsets = 64
-	largest := record.NoTimestamp
-	read := func(r Range) error {
-		options := CatOptions{Range: r, Committed: o.Committed, Usage: o.Usage, Omit: func(target.Omission) {}}
+	return logsearch.LargestTimestamp(end, func(f recordfilter.Filter, visit func(int64)) error {
+		options := CatOptions{Range: rangeOf(f), Committed: o.Committed, Usage: o.Usage, Omit: func(target.Omission) {}}
 		return Extract(fsys, t, cfg, options, nil, nil, func(l Line) error {
-			largest = max(largest, l.Timestamp)
+			visit(l.Timestamp)
 			return nil
 		})
-	}
-	last := end - lastOffsets
-	if err := read(Range{FromOffset: &last, ToOffset: &end}); err != nil {
-		return largest, err
-	}
-	err := read(Range{ToOffset: &last, FromTime: new(largest + 1)})
-	return largest, err
+	})
 }

@@ -14,11 +14,10 @@ import (
 
 // Conditions select records by their content. A record must meet all of them, and the zero value selects every record.
 type Conditions struct {
-	WholeKey  *Term   // must equal the key; may be nil
-	Keys      []*Term // each must match the key
-	Greps     []*Term // each must match the key, the value or a header
-	Headers   []recordfilter.Header
-	Producers []int64 // unless it is empty, the record must have one of these producer ids
+	WholeKey *Term   // must equal the key; may be nil
+	Keys     []*Term // each must match the key
+	Greps    []*Term // each must match the key, the value or a header
+	recordfilter.Content
 	// Invert selects the other records instead. It never selects one that might match if it could be decoded.
 	Invert bool
 }
@@ -99,7 +98,7 @@ func (c *Conditions) selects(e *evaluation) bool {
 // evaluate tests the cheap conditions first, and decodes a part only if the result still depends on it.
 func (c *Conditions) evaluate(e *evaluation, h *record.Header, r *record.Record, decoder recordDecoder) {
 	*e = evaluation{}
-	if !recordfilter.HasProducer(c.Producers, h) || !recordfilter.HasHeaders(c.Headers, r) {
+	if !c.Content.Matches(h, r) {
 		return
 	}
 	e.byKey.outcome = hit

@@ -26,8 +26,8 @@ func NewTransactionWait(ctx context.Context, timeout time.Duration) *Transaction
 	return &TransactionWait{ctx: ctx, timeout: timeout}
 }
 
-// until polls ended. It does nothing on a nil wait.
-func (w *TransactionWait) until(ended func() (bool, error)) error {
+// Until polls ended until that returns true or an error, or the wait is over. It does nothing on a nil wait.
+func (w *TransactionWait) Until(ended func() (bool, error)) error {
 	if w == nil {
 		return nil
 	}
@@ -54,7 +54,7 @@ func (c *catSink) awaitInFiles(h *record.Header) error {
 	if !isRunning(c.target) {
 		return nil
 	}
-	return c.o.Wait.until(func() (bool, error) {
+	return c.o.Wait.Until(func() (bool, error) {
 		view, err := openCommitted(c.fs, c.target)
 		if err != nil {
 			return false, err
@@ -87,7 +87,7 @@ func (c *catSink) readUnstable(log scan.Log, options scan.Options, f *filter) er
 		return err
 	}
 	if leader, ok := source.(Leader); ok {
-		err := c.o.Wait.until(func() (bool, error) {
+		err := c.o.Wait.Until(func() (bool, error) {
 			err := leader.UpdateStable()
 			return source.Info().Stable >= to, err
 		})

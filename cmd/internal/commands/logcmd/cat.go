@@ -184,7 +184,7 @@ func (c *catRun) print(p partitionScan, add func(inspect.Line) error) error {
 	}
 	c.lines.limit(&p.wanted)
 	to := inspect.Output{Format: c.recordFormat(p.target), Flush: c.lines.out.Flush, Add: add,
-		WithKeys: c.a.newest && !c.a.oneKey()}
+		WithKeys: c.a.newest && !c.wanted.OneKey()}
 	if !c.a.committed() && p.target.Source != nil {
 		to.Add = c.watchUnstable(p.target, add)
 	}

@@ -55,7 +55,7 @@ func (o *options) checkTailFlags(a catOptions) error {
 // --newest need. If the search for them fails, the scan covers those that were found.
 func (c *catRun) planScans(newScan func(target.Target) partitionScan) scanPlan {
 	a := &c.a
-	if a.last == nil && a.tail == nil && !(a.newest && a.oneKey() && c.readsCluster()) {
+	if a.last == nil && a.tail == nil && !(a.newest && c.wanted.OneKey() && c.readsCluster()) {
 		return func(t target.Target) (partitionScan, error) { return newScan(t), nil }
 	}
 	newTail := func(t target.Target) *inspect.Tail {

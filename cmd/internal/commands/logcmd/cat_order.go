@@ -63,7 +63,7 @@ func (c *catRun) printNewest() error {
 	defer newest.Close()
 	var withoutKey, tombstones int64
 	err := c.search(func(l inspect.Line) error {
-		if l.Key == nil && !c.a.oneKey() {
+		if l.Key == nil && !c.wanted.OneKey() {
 			withoutKey++
 			return nil
 		}
@@ -71,7 +71,7 @@ func (c *catRun) printNewest() error {
 	})
 	complete := err == nil && !c.clusterIncomplete()
 	printErr := newest.Finish(func(l inspect.Line) error {
-		if c.a.oneKey() {
+		if c.wanted.OneKey() {
 			c.describeNewest(l, complete)
 		} else if l.Tombstone {
 			tombstones++

@@ -130,7 +130,7 @@ func (o *options) histograms(args []string, flags histogramFlags) (status error)
 	if from, to := s.wanted.FromTime, s.wanted.ToTime; from != nil && to != nil && *from == *to {
 		return fmt.Errorf("--from %s is not before --to %s: the range is empty", flags.from, flags.to)
 	}
-	exact := flags.exact || o.readsCluster() || flags.filtersContent() || flags.isolationGiven || flags.explain ||
+	exact := flags.exact || o.readsCluster() || !s.wanted.Empty() || flags.isolationGiven || flags.explain ||
 		s.wanted.FromOffset != nil || s.wanted.ToOffset != nil
 	topics := byTopic(s.targets)
 	for _, targets := range topics {

@@ -86,15 +86,12 @@ func (s *selectionFlags) setProducers(text string) (err error) {
 	return err
 }
 
-func (s *selectionFlags) committed() bool   { return s.isolation == readCommitted }
-func (s *selectionFlags) hasWholeKey() bool { return s.keyEquals != nil || s.keyHex != nil }
-
-// oneKey reports whether all selected records have the same key.
-func (s *selectionFlags) oneKey() bool { return s.hasWholeKey() && !s.invert }
+func (s *selectionFlags) committed() bool { return s.isolation == readCommitted }
 
 // filtersContent reports whether a flag selects records by anything but their offsets, times and transactions.
 func (s *selectionFlags) filtersContent() bool {
-	return s.hasWholeKey() || len(s.keys)+len(s.greps)+len(s.headers)+len(s.producers) > 0
+	c, err := s.conditions(func(string) {}) // the selection reports warnings and errors when it is opened
+	return err != nil || !c.Empty()
 }
 
 func (s *selectionFlags) check() error {
@@ -112,7 +109,7 @@ func (s *selectionFlags) check() error {
 }
 
 func (s *selectionFlags) conditions(warn func(string)) (c inspect.Conditions, err error) {
-	c = inspect.Conditions{Producers: s.producers, Invert: s.invert}
+	c.Producers, c.Invert = s.producers, s.invert
 	if s.keyEquals != nil {
 		c.WholeKey = inspect.NewKeyTerm(*s.keyEquals, warn)
 	}

@@ -7,6 +7,17 @@ import (
 	"tidemark/record"
 )
 
+// Content holds the conditions that no index covers, and that need no decoding. The zero value selects every record.
+type Content struct {
+	Headers   []Header // the record must have all of these headers
+	Producers []int64  // unless it is empty, the record must have one of these producer ids
+}
+
+// Matches reports whether a record of a batch meets the conditions.
+func (c *Content) Matches(h *record.Header, r *record.Record) bool {
+	return HasProducer(c.Producers, h) && HasHeaders(c.Headers, r)
+}
+
 // Header selects the records that have a header with exactly its name and one of its values.
 type Header struct {
 	Name   []byte
