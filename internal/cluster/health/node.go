@@ -1,7 +1,6 @@
 package health
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -79,14 +78,14 @@ type Node struct {
 	leadsAt time.Time // when the backoff ends
 	offset  int64     // of the previous step's view
 
-	lostSince map[int32]time.Time // since when each broker has seemed unable to reach this one
-	failed    map[int32]bool      // the brokers whose call-back failed in the previous step
+	links map[int32]link // by peer
 	// resigned holds the partition epochs in which the broker has left an ISR. The view may not show that yet.
 	resigned map[kafka.TopicIDPartition]int32
 }
 
 // Step decides what to do next.
 func (n *Node) Step(in Input) Decision {
+	n.links = n.nextLinks(in)
 	reach := n.checkReachability(in)
 	problem := in.Disk
 	switch {
@@ -154,81 +153,6 @@ func (n *Node) update(in Input, problem Problem) {
 	}
 }
 
-// reachability is what the reports show about the connections of other brokers to this one.
-type reachability struct {
-	suspected   bool // the call-backs of most brokers that were asked have failed or timed out
-	brokenLink  bool // at least one broker is running but cannot reach this one
-	unreachable bool // that is true for most of all brokers
-}
-
-// checkReachability evaluates the call-backs. A broker proves a broken link by failing to connect twice in a row. A
-// timeout proves nothing, so without that proof the broker has to stay unfenced for longer than a dead one would. A
-// second broker must then agree, because one broken link does not show which end is at fault.
-//
-// The witnesses alone never decide that this broker is unreachable, because most of them may be in its own rack.
-func (n *Node) checkReachability(in Input) reachability {
-	failedBefore := n.failed
-	n.failed = map[int32]bool{}
-	n.lostSince = n.lostPeers(in)
-	var asked, reported, confirmed, inferred int
-	for id, p := range in.Peers {
-		if in.OnlyWitnesses && !slices.Contains(in.Witnesses, id) {
-			continue
-		}
-		asked++
-		since, lost := n.lostSince[id]
-		if !lost {
-			continue
-		}
-		if p.Report != nil { // its call-back has failed or timed out
-			reported++
-		}
-		switch {
-		case p.Report != nil && p.Report.CallBackFailed:
-			n.failed[id] = true
-			if failedBefore[id] {
-				confirmed++
-			}
-		case in.Now.Sub(since) >= n.FencedWithin:
-			inferred++
-		}
-	}
-	unreachable := !in.OnlyWitnesses && 2*(confirmed+inferred) > asked && (confirmed > 0 || inferred > 1)
-	return reachability{
-		suspected:   unreachable || 2*reported > asked,
-		brokenLink:  confirmed+inferred > 0,
-		unreachable: unreachable,
-	}
-}
-
-// lostPeers returns the next value of lostSince. A slow peer is not lost, because it cannot be expected to fetch or to
-// call back in time.
-func (n *Node) lostPeers(in Input) map[int32]time.Time {
-	if in.Disk != "" {
-		return nil
-	}
-	suspicious := n.status.Problem == Unreachable && !n.status.Recovering || anySilent(in.Peers)
-	lostSince := map[int32]time.Time{}
-	for id, p := range in.Peers {
-		failed := p.Report != nil && p.Report.CallBackFailed
-		timedOut := !p.Responded || p.Report != nil && p.Report.CallBackTimedOut
-		seemsLost := p.Report == nil && p.Silent || timedOut && suspicious
-		if failed || !p.Slow && !in.NoController && seemsLost {
-			lostSince[id] = cmp.Or(n.lostSince[id], in.Now)
-		}
-	}
-	return lostSince
-}
-
-func anySilent(peers map[int32]Peer) bool {
-	for _, p := range peers {
-		if p.Silent {
-			return true
-		}
-	}
-	return false
-}
-
 // plan decides for each affected replica whether it stays in service.
 //
 // An in-sync replica is resigned if others can take over and have all acknowledged records, and is kept otherwise. A
@@ -293,7 +217,7 @@ func (n *Node) cannotCommit(in Input, p *Partition) bool {
 	if n.status.Problem != Unreachable {
 		return n.status.Problem != SlowDisk && !slices.Contains(in.WritableDirs, p.Directory(n.ID))
 	}
-	return slices.ContainsFunc(p.ISR, func(id int32) bool { return !n.lostSince[id].IsZero() })
+	return slices.ContainsFunc(p.ISR, func(id int32) bool { return n.links[id].state.lost() })
 }
 
 // hasTurn reports whether this replica may rely on another one yet. A broker that does not respond may be about to step
@@ -301,7 +225,7 @@ func (n *Node) cannotCommit(in Input, p *Partition) bool {
 // order of their assignment, so that the last one stays.
 func (n *Node) hasTurn(in Input, p *Partition, other int32) bool {
 	delay := time.Duration(slices.Index(p.Replicas, n.ID)) * handoverStagger
-	return in.Peers[other].Responded || in.Now.Sub(n.lostSince[other]) >= n.FencedWithin+delay
+	return in.Peers[other].Responded || in.Now.Sub(n.links[other].lostSince) >= n.FencedWithin+delay
 }
 
 // isNeeded reports whether a replica outside the ISR must return early, because the partition is unavailable.
@@ -316,8 +240,7 @@ func (n *Node) canReplace(in Input, id int32) bool {
 	if p.Report != nil {
 		return p.Report.CanReplace(n.status.Problem)
 	}
-	since, lost := n.lostSince[id]
-	return p.Responded || lost && in.Now.Sub(since) >= n.FencedWithin
+	return p.Responded || n.links[id].lostFor(n.FencedWithin, in.Now)
 }
 
 // anyHealthy reports whether another broker is healthy, and has no full directory.
