@@ -33,7 +33,7 @@ func (b *backfillProgress) advances(p *Partition) bool {
 		return false
 	}
 	before := *b
-	b.offset, _ = p.backfillOffset()
+	b.offset, _ = p.following.backfillOffset()
 	b.seen = true
 	return *b != before
 }
@@ -42,23 +42,7 @@ func (b *backfillProgress) advances(p *Partition) bool {
 func (p *Partition) restartBackfill() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.cancelBackfill()
-}
-
-// cancelBackfill discards the backfill in progress, if there is one. The caller holds mu for writing.
-func (p *Partition) cancelBackfill() {
-	if p.activeBackfill != nil {
-		p.activeBackfill.Discard()
-		p.activeBackfill = nil
-	}
-}
-
-// backfillOffset returns the offset to fetch next, or false if no backfill is in progress. The caller holds mu.
-func (p *Partition) backfillOffset() (int64, bool) {
-	if p.activeBackfill == nil {
-		return 0, false
-	}
-	return p.activeBackfill.Offset(), true
+	p.following.cancelBackfill()
 }
 
 // acceptsLoss reports whether this replica leads, and may give up its holes.
@@ -74,15 +58,19 @@ func (p *Partition) beginBackfill(at fetchPosition, leaderStart int64) error {
 	if leaderStart < 0 {
 		return errNoProgress
 	}
-	if at.backfilling && leaderStart <= at.end {
+	if at.phase == backfilling && leaderStart <= at.end {
 		// The leader has rejected an offset that is not below its log start offset, so its log ends before the range.
 		// That is handled like an empty response.
 		return p.backfill(at, fetchedData{})
 	}
-	_, err := p.rewrite(at, func() (err error) {
-		p.cancelBackfill()
-		p.activeBackfill, err = p.log.BeginBackfill(leaderStart)
-		p.mayLackRecords = err != nil || p.activeBackfill != nil
+	_, err := p.rewrite(at, func() error {
+		p.following.cancelBackfill()
+		b, err := p.log.BeginBackfill(leaderStart)
+		if b != nil {
+			p.following.beginBackfill(b)
+		} else {
+			p.following.noteMissing(err != nil)
+		}
 		if p.log.EndOffset() < at.end {
 			p.cluster.manager.Replication.Backfills.Add(1)
 		}
@@ -98,17 +86,16 @@ func (p *Partition) backfill(at fetchPosition, d fetchedData) error {
 	var log *commitlog.Log
 	_, err := p.rewrite(at, func() error {
 		p.lag.Store(max(d.highWatermark-at.end, 1)) // a lag of 0 would mean that the follower has caught up
-		b := p.activeBackfill
+		b := p.following.backfill
 		switch complete, err := b.Add(d.batches, at.leaderEpoch, d.highWatermark); {
 		case err != nil:
 			return p.abortBackfill(err)
 		case complete && b.Empty(): // the leader has no records in the range either
-			p.cancelBackfill()
+			p.following.cancelBackfill()
 			return p.log.ConfirmGaps(b.Offset())
 		case complete:
-			fetched = b
+			fetched = p.following.takeBackfill()
 			log = p.log
-			p.activeBackfill = nil
 		}
 		return nil
 	})
@@ -128,15 +115,16 @@ func (p *Partition) backfill(at fetchPosition, d fetchedData) error {
 // abortBackfill truncates the log if the leader's batches do not fit into the missing range. The usual search for the
 // diverging offset follows.
 func (p *Partition) abortBackfill(cause error) error {
-	p.cancelBackfill()
+	p.following.cancelBackfill()
 	diverged, ok := errors.AsType[*selfheal.DivergedError](cause)
 	if !ok {
 		return cause
 	}
 	hadHoles := p.log.HasHoles()
 	startOver, err := p.log.TruncateDiverged(diverged.Offset)
-	p.mayLackRecords = startOver || err != nil
-	if hadHoles && !p.mayLackRecords {
+	mayLackRecords := startOver || err != nil
+	p.following.noteMissing(mayLackRecords)
+	if hadHoles && !mayLackRecords {
 		p.cluster.manager.Replication.Backfills.Add(1)
 	}
 	return err

@@ -112,10 +112,10 @@ func (f *fetcher) visit(round *roundPlan, state *fetchState) {
 	case state.tier != nil && state.tier.needsEpochEnd:
 		round.askingEpochs = append(round.askingEpochs, state)
 	case state.tier != nil && state.lookup == 0: // a download from remote storage is in progress
-	case state.at.mayLackRecords && !state.at.backfilling: // a backfill needs the leader's log start offset
+	case state.at.phase == locating: // a backfill needs the leader's log start offset
 		state.lookup = Earliest
 		round.lookingUp = append(round.lookingUp, state)
-	case state.at.unchecked: // truncate only after the leader responds, so that the records can be fetched again
+	case state.at.phase == truncating: // only after the leader responds, so that the records can be fetched again
 		state.lookup = Latest
 		round.lookingUp = append(round.lookingUp, state)
 	case state.lookup != 0:

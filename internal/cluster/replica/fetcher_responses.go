@@ -87,7 +87,7 @@ func (f *fetcher) handlePartition(state *fetchState, result *kmsg.FetchResponseT
 	state.stored = false
 	state.entry.MarkDirty()
 	switch {
-	case state.at.backfilling &&
+	case state.at.phase == backfilling &&
 		isAny(kerr.ErrorForCode(result.ErrorCode), kerr.OffsetOutOfRange, kerr.OffsetMovedToTieredStorage):
 		state.lookup = Earliest
 	case result.ErrorCode == kerr.OffsetOutOfRange.Code:
@@ -106,7 +106,7 @@ func (f *fetcher) handlePartition(state *fetchState, result *kmsg.FetchResponseT
 		f.cluster.manager.Replication.BytesIn.Add(int64(len(result.RecordBatches)))
 		f.cluster.receiving.count(state.partition, len(result.RecordBatches))
 		d := fetchedData{result.RecordBatches, result.HighWatermark, result.LogStartOffset}
-		if state.at.backfilling {
+		if state.at.phase == backfilling {
 			// state.stored stays unset, so that the leader repeats even a response without batches.
 			f.scheduleNext(state, state.partition.backfill(state.at, d))
 			return
@@ -150,9 +150,9 @@ func (f *fetcher) handleOffsets(sent *fetcherRequest, r *kmsg.ListOffsetsRespons
 			f.scheduleNext(state, errPartitionMissing)
 		case result.ErrorCode != 0:
 			f.scheduleNext(state, kerr.ErrorForCode(result.ErrorCode))
-		case state.at.mayLackRecords:
+		case state.at.phase == locating, state.at.phase == backfilling:
 			f.scheduleNext(state, state.partition.beginBackfill(state.at, result.Offset))
-		case state.at.unchecked:
+		case state.at.phase == truncating:
 			f.scheduleNext(state, f.truncateUnchecked(state))
 		case state.tier != nil:
 			f.handleTierOffset(state, result)

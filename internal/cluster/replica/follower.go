@@ -13,14 +13,12 @@ var errOutdated = errors.New("the response is out of date")
 type fetchPosition struct {
 	leaderEpoch     int32
 	start, end      int64
-	acknowledgedEnd int64 // see Partition.acknowledgedEnd
-	loadedEnd       int64 // see expiryState.loadedEnd
-	uncleanEpoch    int32 // see metadata.Partition
-	durableStart    int64 // sent as the log start offset, because the leader relies on it to acknowledge DeleteRecords
-	lastEpoch       int32 // NoEpoch if the log has none
-	mayLackRecords  bool  // see Partition.mayLackRecords
-	backfilling     bool  // end is not the log end, but the next offset of a missing range
-	unchecked       bool  // see Partition.unchecked
+	acknowledgedEnd int64         // see Partition.acknowledgedEnd
+	loadedEnd       int64         // see expiryState.loadedEnd
+	uncleanEpoch    int32         // see metadata.Partition
+	durableStart    int64         // sent as the log start offset, because the leader relies on it to acknowledge DeleteRecords
+	lastEpoch       int32         // NoEpoch if the log has none
+	phase           followerPhase // while backfilling, end is not the log end, but the next offset of a missing range
 	tiered          bool
 }
 
@@ -39,17 +37,14 @@ func (p *Partition) fetchPosition(leaderEpoch int32) (fetchPosition, bool) {
 		start:           p.log.StartOffset(),
 		end:             p.log.EndOffset(),
 		lastEpoch:       NoEpoch,
-		mayLackRecords:  p.mayLackRecords,
-		unchecked:       p.unchecked,
+		phase:           p.following.phase,
 		tiered:          p.log.Tiered(),
 		durableStart:    p.log.DurableStartOffset(),
 		acknowledgedEnd: p.acknowledgedEnd,
 		loadedEnd:       p.expiry.loadedEnd,
 		uncleanEpoch:    p.state.UncleanEpoch,
 	}
-	if next, filling := p.backfillOffset(); filling {
-		at.backfilling = true
-		at.unchecked = false
+	if next, filling := p.following.backfillOffset(); filling {
 		at.end = next
 		at.start = min(at.start, next) // durableStart stays, because the leader may need it; see confirmStart
 	} else if epoch, known := p.log.LatestEpoch(); known {
@@ -69,11 +64,11 @@ func (p *Partition) isAt(at fetchPosition) bool {
 	if !p.followsIn(at.leaderEpoch) {
 		return false
 	}
-	next, filling := p.backfillOffset()
+	next, filling := p.following.backfillOffset()
 	if !filling {
 		next = p.log.EndOffset()
 	}
-	return filling == at.backfilling && next == at.end
+	return filling == (at.phase == backfilling) && next == at.end
 }
 
 // fetchedData is a leader's response to a follower whose log has not diverged.
@@ -142,7 +137,7 @@ func (p *Partition) truncate(at fetchPosition, leader EpochEnd) (int64, error) {
 		if leader.Epoch != NoEpoch && p.refusesTruncation(to) {
 			return errLeaderLacksCommitted
 		}
-		p.mayLackRecords = to < at.start // the log restarts there, but the leader may have earlier records
+		p.following.noteMissing(to < at.start) // the log restarts there, but the leader may have earlier records
 		if committed := to < p.hw.Load(); committed || !at.mayBeAcknowledged(to) {
 			return p.log.TruncateReplica(to, committed)
 		}
@@ -176,7 +171,7 @@ func preloadTruncation(log *commitlog.Log, offset int64) {
 func (p *Partition) truncateUnchecked(at fetchPosition) (int64, error) {
 	return p.rewrite(at, func() error {
 		err := p.log.TruncateReplica(p.hw.Load(), true)
-		p.unchecked = err != nil
+		p.following.noteUnchecked(err != nil)
 		return err
 	})
 }

@@ -75,7 +75,7 @@ func (p *Partition) adoptStart(leaderEpoch int32, leaderStart int64) bool {
 	if leaderStart <= before {
 		return false
 	}
-	p.cancelBackfill()
+	p.following.cancelBackfill()
 	p.moveStart(leaderStart)
 	return p.log.StartOffset() > before
 }

@@ -10,7 +10,6 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/disk/readpool"
-	"tidemark/internal/storage/integrity/selfheal"
 	"tidemark/internal/storage/logdir"
 )
 
@@ -53,12 +52,8 @@ type Partition struct {
 	epochStart int64
 	// ledSince is the leader epoch since which this broker has led continuously.
 	ledSince int32
-	// unchecked means that a follower has records above hw that its leader cannot check, because the log has no leader
-	// epochs. It must not fetch before truncateUnchecked.
-	unchecked bool
-	// mayLackRecords means that a follower must not fetch at its log end yet; see backfill.go.
-	mayLackRecords bool
-	activeBackfill *selfheal.Backfill // the missing range that it is fetching, or nil
+	// following says what a follower must do before it fetches at its log end.
+	following following
 	// acknowledgedEnd is the offset below which this broker may have acknowledged uncommitted records with acks=1 since
 	// it started. Access requires hwMu, or mu for writing.
 	acknowledgedEnd int64
@@ -155,7 +150,7 @@ func (p *Partition) useLog(log *commitlog.Log, highWatermark int64) {
 	p.offline = nil
 	p.attach(log)
 	p.expiry.history.Raise(commitlog.ExpiryBounds{Unknown: log.EndOffset()})
-	p.mayLackRecords = log.MayLackRecords()
+	p.following.noteMissing(log.MayLackRecords())
 	p.expiry.loadedEnd = log.EndOffset()
 	p.acknowledgedEnd = min(p.acknowledgedEnd, log.EndOffset())
 	p.setHighWatermark(log, min(max(highWatermark, minHighWatermark(log)), log.EndOffset()))
@@ -174,7 +169,7 @@ func minHighWatermark(log *commitlog.Log) int64 {
 func (p *Partition) fail(cause error) {
 	p.mu.Lock()
 	p.offline = cause
-	p.cancelBackfill()
+	p.following.cancelBackfill()
 	p.mu.Unlock()
 	p.notify()
 }
@@ -183,7 +178,7 @@ func (p *Partition) fail(cause error) {
 // session may refer to the partition indefinitely.
 func (p *Partition) drop() {
 	p.mu.Lock()
-	p.cancelBackfill()
+	p.following.cancelBackfill()
 	p.offline = ErrUnknownPartition
 	p.log = nil
 	p.tracker = nil

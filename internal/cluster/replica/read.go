@@ -203,7 +203,8 @@ func movedToTier(log *commitlog.Log, r ReadRequest) bool {
 // readBound returns the offset below which the reader may see records.
 func (p *Partition) readBound(log *commitlog.Log, r ReadRequest, highWatermark, lastStable int64) int64 {
 	switch {
-	case r.Repairs && r.LeaderEpoch != NoEpoch && p.state.Leader >= 0 && !p.state.inSync(p.nodeID) && !p.unchecked:
+	case r.Repairs && r.LeaderEpoch != NoEpoch && p.state.Leader >= 0 && !p.state.inSync(p.nodeID) &&
+		!p.following.unchecked:
 		// A repair may read past the high watermark of a replica outside the ISR. If that replica's fetches fail at the
 		// corruption in the leader's log, it never learns a newer high watermark. The reader compares the leader epochs
 		// to check the records.

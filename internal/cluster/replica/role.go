@@ -54,7 +54,7 @@ func (p *Partition) takeRole(before, s State) error {
 	newEpoch := s.LeaderEpoch > before.LeaderEpoch
 	if newEpoch {
 		p.epochStart = p.log.EndOffset()
-		p.cancelBackfill()
+		p.following.cancelBackfill()
 	}
 	p.attach(p.log)
 	if before.Leader != s.Leader {
@@ -65,7 +65,7 @@ func (p *Partition) takeRole(before, s State) error {
 		if newEpoch && s.Leader >= 0 {
 			p.log.DropEmptyEpoch()
 			_, hasEpochs := p.log.LatestEpoch()
-			p.unchecked = !hasEpochs && p.hw.Load() < p.log.EndOffset()
+			p.following.noteUnchecked(!hasEpochs && p.hw.Load() < p.log.EndOffset())
 		}
 		return nil
 	}
@@ -73,7 +73,7 @@ func (p *Partition) takeRole(before, s State) error {
 		p.ledSince = s.LeaderEpoch
 	}
 	if newEpoch {
-		p.mayLackRecords = p.log.HasHoles()
+		p.following.noteMissing(p.log.HasHoles())
 		if err := p.log.NoteEpoch(s.LeaderEpoch); err != nil {
 			return err
 		}
@@ -90,7 +90,7 @@ func (p *Partition) takeRole(before, s State) error {
 // loaded, created or moved behaves the same. The caller holds mu for writing.
 func (p *Partition) attach(log *commitlog.Log) {
 	if p.log != log {
-		p.cancelBackfill()
+		p.following.cancelBackfill()
 	}
 	p.log = log
 	role := commitlog.Role{Leads: true, Corrupted: p.scheduleRepair, StartMoved: p.markDirty}
