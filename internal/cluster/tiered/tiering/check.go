@@ -24,11 +24,28 @@ type bucketCheck struct {
 
 	lead  replica.LeaderView // on a follower, it has only the log and replica.NoEpoch
 	end   int64              // the offset after the last record of the log
-	other *catalog.Catalog   // the catalog of another owner, or nil
-	// optionalTakeover means that other is from an earlier leader epoch: see replacesWriterOf.
-	optionalTakeover bool
+	owner bucketOwner
 	// remote is the partition's history in the bucket. It is loaded only if there is a discrepancy.
 	remote *catalog.Partition
+}
+
+// ownerKind says whose catalog is the latest in the bucket. A check determines it once, before it decides.
+type ownerKind int
+
+const (
+	// ownedBySelf means that no catalog keeps this replica from writing to the bucket.
+	ownedBySelf ownerKind = iota
+	// ownedByOther means that this replica can replace the owner only with a higher leader epoch.
+	ownedByOther
+	// ownedByOriginal means that this node is a restored backup, and the owner is the original, with an earlier leader
+	// epoch. The backup takes over as a precaution, but can do without that; see replacesWriterOf.
+	ownedByOriginal
+)
+
+// bucketOwner is the cluster that has last written a partition's catalog.
+type bucketOwner struct {
+	kind    ownerKind
+	catalog *catalog.Catalog // nil for ownedBySelf
 }
 
 // errLeaderDecides leaves a follower's check unfinished, in case it becomes the leader.
@@ -37,30 +54,15 @@ var errLeaderDecides = errors.New("the bucket has another owner, which only the 
 // run compares the replica with the bucket once, and acts on the result. It returns nil and no error if the replica may
 // accept writes as a leader.
 //
-// It first collects the local facts and the bucket's end offset. The partition's history is loaded only if the bucket
-// or the remote log metadata reaches beyond the log end.
-func (c *bucketCheck) run() (_ *Conflict, err error) {
-	g := c.guard
-	if c.lead, err = g.replica.Leading(); err != nil {
-		c.lead.LeaderEpoch = replica.NoEpoch
-		if c.lead.Log, err = g.replica.Log(); err != nil {
-			return nil, err
-		}
-	}
-	facts := c.localFacts(g.id, c.lead)
-	if facts.unclean {
-		g.uncleanEpoch = c.lead.LeaderEpoch
-	}
-	facts.unclean = facts.leads && g.uncleanEpoch == c.lead.LeaderEpoch
-	remoteEnd, err := c.probe()
+// Its steps only add facts, and each runs at most once: survey the replica and the bucket's end, compare the log with
+// the bucket's history if there is a discrepancy, and compare the records if the decision depends on them. The last
+// step acts.
+func (c *bucketCheck) run() (*Conflict, error) {
+	facts, discrepancy, err := c.survey()
 	if err != nil {
 		return nil, err
 	}
-	g.update(func(p *checkProgress) { p.remoteEnd = remoteEnd })
-	c.end = c.lead.Log.RecordsEnd()
-	facts.startup = !g.progress.Get().passed
-	facts.otherOwner = c.other != nil
-	if remoteEnd > c.end || c.behindMetadata(g.id, c.lead) {
+	if discrepancy {
 		if err := c.load(); err != nil && facts.mayLag() {
 			return nil, err
 		} else if err != nil {
@@ -71,13 +73,45 @@ func (c *bucketCheck) run() (_ *Conflict, err error) {
 		facts.purged = len(c.remote.Pieces) == 0
 		facts.epochsAhead = c.lead.LeaderEpoch - c.remote.LeaderEpoch
 	}
-	conflict, err := c.act(facts)
-	if c.optionalTakeover && errors.Is(err, errCannotRaiseEpoch) {
-		c.other = nil
-		facts.otherOwner = false
-		return c.act(facts)
+	if facts.needsComparison() {
+		isPrefix, err := c.isPrefix()
+		if err != nil {
+			return c.rejectOnError(err)
+		}
+		facts.diverged = !isPrefix
+	}
+	conflict, err := c.act(decide(facts), c.owner.catalog)
+	if c.owner.kind == ownedByOriginal && errors.Is(err, errCannotRaiseEpoch) {
+		return c.act(decide(facts.withoutOtherOwner()), nil)
 	}
 	return conflict, err
+}
+
+// survey sets c.lead, c.end and c.owner, and returns the facts that do not need the bucket's history. There is a
+// discrepancy if the bucket or the remote log metadata reaches beyond the log end.
+func (c *bucketCheck) survey() (facts checkResults, discrepancy bool, err error) {
+	g := c.guard
+	if c.lead, err = g.replica.Leading(); err != nil {
+		c.lead.LeaderEpoch = replica.NoEpoch
+		if c.lead.Log, err = g.replica.Log(); err != nil {
+			return facts, false, err
+		}
+	}
+	facts = c.localFacts(g.id, c.lead)
+	if facts.unclean {
+		g.uncleanEpoch = c.lead.LeaderEpoch
+	}
+	facts.unclean = facts.leads && g.uncleanEpoch == c.lead.LeaderEpoch
+	remoteEnd, owner, err := c.probe()
+	if err != nil {
+		return facts, false, err
+	}
+	g.update(func(p *checkProgress) { p.remoteEnd = remoteEnd })
+	c.end = c.lead.Log.RecordsEnd()
+	c.owner = owner
+	facts.startup = !g.progress.Get().passed
+	facts.otherOwner = owner.kind != ownedBySelf
+	return facts, remoteEnd > c.end || c.behindMetadata(g.id, c.lead), nil
 }
 
 // localFacts returns the facts that depend on neither the bucket nor earlier checks.
@@ -91,34 +125,24 @@ func (m *Manager) localFacts(id tier.PartitionID, lead replica.LeaderView) check
 	return facts
 }
 
-// act carries out the decision for the facts.
-func (c *bucketCheck) act(facts checkResults) (*Conflict, error) {
-	switch decide(facts) {
+// act carries out a decision. other is the catalog of the owner that a takeover replaces, or nil.
+func (c *bucketCheck) act(a action, other *catalog.Catalog) (*Conflict, error) {
+	switch a {
 	case accept:
 	case leaveToLeader:
 		return nil, errLeaderDecides
 	case takeOver:
-		return nil, c.takeOver(c.other)
-	case compareRecords:
-		isPrefix, err := c.isPrefix()
-		if err != nil {
-			return c.rejectOnError(err)
-		}
-		facts.records = divergent
-		if isPrefix {
-			facts.records = prefix
-		}
-		return c.act(facts)
+		return nil, c.takeOver(other)
 	case skip:
 		return c.rejectOnError(c.skip())
 	case takeOverAndSkip:
-		if err := c.raiseEpoch(c.remote.LeaderEpoch); err != nil {
+		if err := c.raiseEpoch(c.highestEpoch(other)); err != nil {
 			return c.rejectOnError(err)
 		}
 		return c.rejectOnError(c.skip())
 	case keepLocal:
 		// The operator's choice resolves an earlier conflict even if the controller cannot raise the epoch.
-		err := c.raiseEpoch(c.remote.LeaderEpoch)
+		err := c.raiseEpoch(c.highestEpoch(other))
 		c.guard.update(func(p *checkProgress) { p.conflict = nil })
 		return nil, err
 	case rejectBehind:
@@ -129,6 +153,15 @@ func (c *bucketCheck) act(facts checkResults) (*Conflict, error) {
 	return nil, nil
 }
 
+// highestEpoch returns the highest leader epoch in the bucket. The history may lack that of another owner, whose
+// catalog may be unreadable.
+func (c *bucketCheck) highestEpoch(other *catalog.Catalog) int32 {
+	if other == nil {
+		return c.remote.LeaderEpoch
+	}
+	return max(c.remote.LeaderEpoch, other.LeaderEpoch)
+}
+
 // rejectOnError turns a failure to catch up into a conflict.
 func (c *bucketCheck) rejectOnError(err error) (*Conflict, error) {
 	if err != nil {
@@ -137,8 +170,8 @@ func (c *bucketCheck) rejectOnError(err error) (*Conflict, error) {
 	return nil, nil
 }
 
-// probe returns the partition's end offset in the bucket, and sets c.other.
-func (c *bucketCheck) probe() (remoteEnd int64, err error) {
+// probe returns the partition's end offset in the bucket, and its owner.
+func (c *bucketCheck) probe() (remoteEnd int64, owner bucketOwner, err error) {
 	g := c.guard
 	log := c.lead.Log
 	loaded := c.metadata.Loaded(g.id)
@@ -146,29 +179,28 @@ func (c *bucketCheck) probe() (remoteEnd int64, err error) {
 	defer cancel()
 	entries, err := catalog.List(ctx, c.store, g.id)
 	if err != nil {
-		return 0, err
+		return 0, owner, err
 	}
 	unusedEpoch := c.lead.LeaderEpoch
 	if unusedEpoch == replica.NoEpoch {
 		unusedEpoch = c.partitionState(g.id).LeaderEpoch + 1
 	}
 	if remoteEnd, err = catalog.EndOffset(ctx, c.store, g.id, entries); err != nil {
-		return 0, err
+		return 0, owner, err
 	}
 	if remoteEnd == 0 && !loaded && log.StartOffset() < log.LocalStartOffset() {
-		return 0, commitlog.ErrTierUnknown // file system storage needs the metadata to detect an unmounted volume
+		return 0, owner, commitlog.ErrTierUnknown // file system storage needs the metadata to detect a missing mount
 	}
 	// Only an owner that this replica could not replace without a higher leader epoch matters for writes.
 	self := c.claim(g.id, unusedEpoch, true)
 	self.TakesOver = true
 	self.Copy = false
 	if _, refusal := catalog.Authorize(c.store, self, entries); refusal != nil {
-		c.other = &refusal.Catalog
+		owner = bucketOwner{ownedByOther, &refusal.Catalog}
 	} else if n := len(entries); n > 0 && c.replacesWriterOf(entries[n-1]) {
-		c.other = &entries[n-1].Catalog
-		c.optionalTakeover = true
+		owner = bucketOwner{ownedByOriginal, &entries[n-1].Catalog}
 	}
-	return remoteEnd, nil
+	return remoteEnd, owner, nil
 }
 
 // replacesWriterOf reports whether this node is a restored backup, and a catalog is the original's. The backup takes
@@ -188,7 +220,7 @@ func (c *bucketCheck) load() (err error) {
 	if c.remote, err = catalog.Load(g.ctx, c.store, g.id); err != nil {
 		return err
 	}
-	if c.other != nil && len(c.remote.Others) > 0 {
+	if c.owner.kind != ownedBySelf && len(c.remote.Others) > 0 {
 		if err := c.extend(catalog.LoadAll(g.ctx, c.store, g.id, catalog.Choice{catalog.Longest})); err != nil {
 			return err
 		}

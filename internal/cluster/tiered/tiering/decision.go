@@ -24,26 +24,17 @@ type checkResults struct {
 	uploaded    bool  // this cluster has uploaded everything that the bucket has beyond the log end
 	purged      bool  // the bucket has a log start offset, but no records from there on
 	epochsAhead int32 // the replica's leader epoch minus the highest one in the bucket
-	records     comparison
+	// diverged means that the log has a record that the bucket neither has nor has deleted; see needsComparison.
+	diverged bool
 }
 
-// comparison is how the records of a log relate to the bucket's history.
-type comparison int
-
-const (
-	notCompared comparison = iota
-	prefix                 // every local record is in the bucket, or was deleted from it
-	divergent
-)
-
-// action is the next step of a check.
+// action is the result of a check.
 type action string
 
 const (
 	accept          action = "accept writes"
 	leaveToLeader   action = "check again, in case the replica becomes the leader"
 	takeOver        action = "replace the other owner"
-	compareRecords  action = "compare the records, and decide again"
 	skip            action = "continue after the bucket"
 	takeOverAndSkip action = "raise the leader epoch, and continue after the bucket"
 	keepLocal       action = "raise the leader epoch, and continue after the log"
@@ -64,19 +55,28 @@ func (r checkResults) missedPurge() bool {
 	return r.purged && r.replicated && !r.copied && !r.otherOwner
 }
 
+// mayStay reports whether the log can stay as it is, whatever its records are.
+func (r checkResults) mayStay() bool { return !r.behind || r.uploaded && r.mayLag() }
+
+// needsComparison reports whether the decision depends on r.diverged, for which the check must read the bucket.
+func (r checkResults) needsComparison() bool { return !r.mayStay() && r.leads }
+
+func (r checkResults) withoutOtherOwner() checkResults {
+	r.otherOwner = false
+	return r
+}
+
 // decide returns what a replica must do so that it reuses no offset.
 func decide(f checkResults) action {
 	switch {
-	case !f.behind, f.uploaded && f.mayLag():
+	case f.mayStay():
 		return decideOwner(f)
 	case !f.leads:
 		return rejectBehind
-	case f.records == notCompared:
-		return compareRecords
-	case f.records == prefix:
-		return decidePrefix(f)
+	case f.diverged:
+		return decideDivergent(f)
 	}
-	return decideDivergent(f)
+	return decidePrefix(f)
 }
 
 // decideOwner decides for a log that can stay as it is.

@@ -28,13 +28,28 @@ func factsOf(words string) checkResults {
 		"purged":      func() { f.purged = true },
 		"same-epoch":  func() { f.epochsAhead = 0 },
 		"took-over":   func() { f.epochsAhead = tier.TakeoverEpochs },
-		"prefix":      func() { f.records = prefix },
-		"divergent":   func() { f.records = divergent },
+		"prefix":      func() { f.diverged = false },
+		"divergent":   func() { f.diverged = true },
 	}
 	for word := range strings.FieldsSeq(words) {
 		changes[word]()
 	}
 	return f
+}
+
+func TestOnlyALeaderThatMustNotLagComparesItsRecords(t *testing.T) {
+	for words, want := range map[string]bool{
+		"current":                false,
+		"follower":               false,
+		"unclean uploaded":       false,
+		"unclean uploaded empty": true,
+		"unclean":                true,
+		"uploaded":               true,
+	} {
+		if got := factsOf(words).needsComparison(); got != want {
+			t.Errorf("%s: got %t", words, got)
+		}
+	}
 }
 
 func TestDecide(t *testing.T) {
@@ -47,13 +62,10 @@ func TestDecide(t *testing.T) {
 		"current other-owner local rechecked": accept,
 		"current other-owner bucket follower": leaveToLeader,
 
-		"follower uploaded":      accept,
-		"follower":               rejectBehind,
-		"follower purged":        rejectBehind,
-		"unclean uploaded":       accept,
-		"unclean uploaded empty": compareRecords,
-		"unclean":                compareRecords,
-		"uploaded":               compareRecords,
+		"follower uploaded": accept,
+		"follower":          rejectBehind,
+		"follower purged":   rejectBehind,
+		"unclean uploaded":  accept,
 
 		"prefix":                            rejectBehind,
 		"prefix unclean":                    rejectBehind,

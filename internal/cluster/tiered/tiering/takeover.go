@@ -30,9 +30,6 @@ const epochPoll = 10 * time.Millisecond
 // raiseEpoch moves the leader epoch far above the highest one in the bucket, and waits until the replica has it.
 func (c *bucketCheck) raiseEpoch(used int32) error {
 	g := c.guard
-	if c.other != nil {
-		used = max(used, c.other.LeaderEpoch) // its catalog may be unreadable
-	}
 	want := min(used, math.MaxInt32/2) + tier.TakeoverEpochs
 	if c.lead.LeaderEpoch >= want {
 		return nil
