@@ -26,7 +26,7 @@ func (e *execution) protectDisks(ctx context.Context, s *snapshot) error {
 	for _, a := range e.active {
 		if found, short := shortages[idOf(a.move)]; a.short.exceeds(spaceTimeout, short) || found.urgent {
 			moves = append(moves, a.move)
-			a.accepted = false
+			a.state = moveUnconfirmed
 		}
 	}
 	if moves == nil {
@@ -89,7 +89,8 @@ func (e *execution) nextBatch(s *snapshot, candidates []move) (batch []move, _ m
 		e.queue = nil
 		return nil, nil
 	}
-	if slices.ContainsFunc(e.active, func(a *activeMove) bool { return a.accepted && !s.running.includes(a.move) }) {
+	vanished := func(a *activeMove) bool { return a.state.expectedToRun() && !s.running.includes(a.move) }
+	if slices.ContainsFunc(e.active, vanished) {
 		return nil, nil // someone may have canceled it
 	}
 	var dropped, waiting, tooLarge []partitionID

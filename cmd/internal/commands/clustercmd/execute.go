@@ -20,18 +20,6 @@ const (
 	pollTimeout = 5 * time.Second
 )
 
-// activeMove is a move that has been sent to the controller, and whose outcome is not known yet.
-type activeMove struct {
-	move
-	topicID [16]byte
-	// accepted is set if the controller has started the move, and this run has not tried to cancel it.
-	accepted bool
-	// synced is set if the contact has been brought up to date since the move ended.
-	synced bool
-	ended  stopwatch // runs while the controller does not list the move
-	short  stopwatch // runs while the move lacks disk space
-}
-
 // stopwatch measures how long a condition has held without interruption.
 type stopwatch struct{ since time.Time }
 
@@ -67,7 +55,7 @@ func newExecution(r *runner, p *plan, u unfinished) *execution {
 		if i := slices.IndexFunc(p.running, func(known move) bool { return idOf(known) == idOf(m) }); i >= 0 {
 			m.Bytes = p.running[i].Bytes
 		}
-		e.active = append(e.active, &activeMove{move: m, accepted: true})
+		e.active = append(e.active, &activeMove{move: m, state: moveAccepted})
 	}
 	e.progress = progress{moves: len(p.Moves) + len(p.running), bytes: p.Bytes, advancedAt: time.Now()}
 	return e
@@ -173,9 +161,7 @@ func (e *execution) fail(err error) {
 	}
 }
 
-// retireEnded finds the outcome of the moves that the controller no longer lists. The contact's metadata can be older
-// than that list, so a move counts as incomplete only after propagationTimeout. If such a move is marked as accepted,
-// someone else has canceled or replaced it, which fails the run. Otherwise it returns to the queue.
+// retireEnded advances the state of each active move, and retires those that reach a final one.
 func (e *execution) retireEnded(ctx context.Context, v *view) error {
 	err := e.elect(ctx, idsOf(filter(e.activeMoves(), func(m move) bool {
 		return v.completed(m) && v.partitions[idOf(m)].Leader != m.To[0]
@@ -183,41 +169,42 @@ func (e *execution) retireEnded(ctx context.Context, v *view) error {
 	if err != nil {
 		return err
 	}
-	var unexplained []*activeMove
-	e.active = slices.DeleteFunc(e.active, func(a *activeMove) bool {
-		id := idOf(a.move)
-		running := v.running.includes(a.move)
-		topicID, exists := v.topicIDs[a.Topic]
-		a.topicID = cmp.Or(a.topicID, topicID)
-		switch certain := a.ended.exceeds(propagationTimeout, !running); {
-		case running:
-			a.accepted = true
-			return false
-		case !exists || topicID != a.topicID:
-			e.outdated = true
-		case v.completed(a.move), certain && v.settledOn(id, a.To):
+	var remaining []*activeMove
+	for _, a := range e.active {
+		a.state = a.state.next(a.observe(v))
+		switch a.state {
+		case moveCompleted:
 			e.result.Moves++
 			e.result.Bytes += a.Bytes
 			clear(e.shortages)
-		case !certain:
-			return false
-		case a.accepted && !a.synced:
-			unexplained = append(unexplained, a)
-			return false
-		case a.accepted:
+		case moveObsolete:
+			e.outdated = true
+		case moveOverridden:
+			id := idOf(a.move)
 			e.fail(fmt.Errorf("someone else canceled or replaced the reassignment of %s", id.String()))
-		default:
+		case moveRequeued:
 			e.queue = append(e.queue, a.move)
+		default:
+			remaining = append(remaining, a)
 		}
-		return true
-	})
-	if unexplained != nil {
-		err = e.syncContact(ctx)
+	}
+	e.active = remaining
+	return e.syncUnexplained(ctx)
+}
+
+// syncUnexplained brings the contact up to date if a move is unexplained, so that the next poll can decide.
+func (e *execution) syncUnexplained(ctx context.Context) error {
+	unexplained := filter(e.active, func(a *activeMove) bool { return a.state == moveUnexplained })
+	if len(unexplained) == 0 {
+		return nil
+	}
+	if err := e.syncContact(ctx); err != nil {
+		return err
 	}
 	for _, a := range unexplained {
-		a.synced = err == nil
+		a.state = moveSynced
 	}
-	return err
+	return nil
 }
 
 // configure writes whatever is missing from the journal, cordons and throttles for the active moves and the next batch.
@@ -294,14 +281,15 @@ func (e *execution) start(ctx context.Context, v *view, batch []move, dirs map[d
 	}
 	e.dequeue(slices.Collect(maps.Keys(targets)))
 	rejected, err := e.reassign(ctx, targets)
-	e.active = slices.DeleteFunc(e.active, func(a *activeMove) bool {
-		id := idOf(a.move)
-		a.accepted = a.accepted || err == nil && targets[id] != nil
-		if rejected[id] != nil {
+	for _, a := range e.active {
+		switch id := idOf(a.move); {
+		case rejected[id] != nil:
 			e.fail(rejected[id])
+		case err == nil && targets[id] != nil:
+			a.state = moveAccepted
 		}
-		return rejected[id] != nil
-	})
+	}
+	e.active = slices.DeleteFunc(e.active, func(a *activeMove) bool { return rejected[idOf(a.move)] != nil })
 	return err
 }
 

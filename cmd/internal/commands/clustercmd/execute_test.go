@@ -116,7 +116,8 @@ func TestStaleMetadataIsNotTakenForCancellation(t *testing.T) {
 	e, v := executionOf(), twoBrokers("").view
 	connectToFake(t, e)
 	v.topicIDs = map[string][16]byte{"a": {1}}
-	e.active = []*activeMove{{move: copyOf("a"), accepted: true, ended: stopwatch{time.Now().Add(-time.Hour)}}}
+	e.active = []*activeMove{{move: copyOf("a"), state: moveAccepted,
+		ended: stopwatch{time.Now().Add(-time.Hour)}}}
 	e.contact = 2
 	if err := e.retireEnded(t.Context(), v); !cli.IsTemporary(err) || e.failure != nil {
 		t.Fatalf("with a stale contact, the error is %v and the failure is %v", err, e.failure)
