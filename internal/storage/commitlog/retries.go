@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/segment"
+	"tidemark/record"
 )
 
 const (
@@ -131,15 +132,12 @@ func (s *retrySearch) useSnapshot() bool {
 	return true
 }
 
-// scan searches the offsets [from, s.To), and lowers s.To to the end of what remains to be searched. Each offset counts
-// as missing until a batch covers it. Offsets before the producer's last batch do not count.
+// scan searches the offsets [from, s.To), and lowers s.To to the end of what remains to be searched.
 //
 // If the budget runs out first, it changes nothing but the budget. It reads at least one batch, so that every run makes
 // progress.
 func (s *retrySearch) scan(from int64) error {
-	var found *producerstate.StoredBatch
-	remainingTo := from
-	missing := s.Missing + s.To - from
+	result := scanResult{remainingTo: from, missing: s.To - from}
 	for at := from; at < s.To; {
 		span := Span{From: at, To: s.To, ReadAhead: retryReadBytes}
 		resume := s.To
@@ -155,24 +153,36 @@ func (s *retrySearch) scan(from int64) error {
 			}
 			s.budget -= int64(b.SizeBytes)
 			at = min(b.NextOffset(), s.To)
-			missing -= at - max(b.BaseOffset, from)
-			remainingTo = max(min(remainingTo, b.BaseOffset), s.From) // the first batch may begin before from
-			if b.ProducerID != s.asked.ProducerID || b.IsControl() {
-				continue
-			}
-			// This is the producer's last batch so far, so nothing before it needs to be searched.
-			found = nil
-			remainingTo = s.From
-			missing = s.Missing + s.To - at
-			if b.ProducerEpoch == s.asked.Epoch {
-				found = &producerstate.StoredBatch{LastSequence: b.LastSequence(), LastOffset: b.LastOffset,
-					OffsetDelta: int32(b.LastOffset - b.BaseOffset), Timestamp: b.MaxTimestamp}
-			}
+			result = s.withBatch(result, &b.Header, from)
 		}
 		at = resume
 	}
-	s.found = found
-	s.To = remainingTo
-	s.Missing = missing
+	s.found = result.found
+	s.To = result.remainingTo
+	s.Missing += result.missing
 	return nil
+}
+
+// scanResult is the result of a scan if its range has no further batch.
+type scanResult struct {
+	found       *producerstate.StoredBatch // the producer's last batch, unless that has another epoch
+	remainingTo int64                      // the end of what remains to be searched
+	missing     int64                      // the offsets that no batch covers, after the producer's last batch
+}
+
+// withBatch returns the result of a scan that began at the offset from, after its next batch.
+func (s *retrySearch) withBatch(r scanResult, h *record.Header, from int64) scanResult {
+	end := min(h.NextOffset(), s.To)
+	if h.ProducerID != s.asked.ProducerID || h.IsControl() {
+		r.missing -= end - max(h.BaseOffset, from)
+		r.remainingTo = max(min(r.remainingTo, h.BaseOffset), s.From) // the first batch may begin before from
+		return r
+	}
+	// This is the producer's last batch so far, so nothing before it needs to be searched.
+	r = scanResult{remainingTo: s.From, missing: s.To - end}
+	if h.ProducerEpoch == s.asked.Epoch {
+		r.found = &producerstate.StoredBatch{LastSequence: h.LastSequence(), LastOffset: h.LastOffset,
+			OffsetDelta: int32(h.LastOffset - h.BaseOffset), Timestamp: h.MaxTimestamp}
+	}
+	return r
 }
