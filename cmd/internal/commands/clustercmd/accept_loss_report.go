@@ -89,8 +89,6 @@ func (o *lossOptions) printLost(out *output, leader int32, lost *selfheal.LostRa
 		switch {
 		case t.Known && t.Outcome == selfheal.Abort:
 			fact = "it was aborted in these offsets, and stays aborted"
-		case t.Known:
-			fact = "it continues after these offsets"
 		case t.Ended:
 			fact = "it ended in these offsets with an unknown outcome"
 		case t.NextMarker != "":
@@ -98,7 +96,7 @@ func (o *lossOptions) printLost(out *output, leader int32, lost *selfheal.LostRa
 		}
 		out.text("  Transaction of producer %d from offset %d: %s", t.ProducerID, t.FirstOffset, fact)
 		if !t.Known {
-			out.text("    --transaction %d=%s %s", t.FirstOffset, t.Outcome, outcomeEffects[t.Outcome])
+			out.text("    --transaction %v=%s %s", t.Key(), t.Outcome, outcomeEffects[t.Outcome])
 		}
 	}
 }
@@ -125,8 +123,8 @@ func (o *lossOptions) warnings(r *lossResult) (all []string) {
 		}
 		for _, t := range lost.Transactions {
 			if !t.Known && t.Outcome != selfheal.Abort && (t.Outcome == selfheal.Commit || t.NextMarker != selfheal.Abort) {
-				add("with %d=%s, consumers get aborted records if that transaction was aborted in the lost offsets",
-					t.FirstOffset, t.Outcome)
+				add("with %v=%s, consumers get aborted records if that transaction was aborted in the lost offsets",
+					t.Key(), t.Outcome)
 			}
 		}
 		for _, replica := range lost.Replicas {
@@ -148,12 +146,10 @@ func (o *lossOptions) warnings(r *lossResult) (all []string) {
 func (o *lossOptions) applyCommand(report *selfheal.LossReport) string {
 	command := o.suggest("cluster accept-loss", o.bootstrap).Flag("--topic", o.partition.Topic).
 		Flag("--partition", o.partition.Partition).Flag("--offsets", selfheal.FormatSpans(report.Spans()))
-	listed := map[int64]bool{}
 	for _, lost := range report.Lost {
 		for _, t := range lost.Transactions {
-			if !t.Known && !listed[t.FirstOffset] {
-				listed[t.FirstOffset] = true
-				command = command.Flag("--transaction", fmt.Sprintf("%d=%s", t.FirstOffset, t.Outcome))
+			if !t.Known {
+				command = command.Flag("--transaction", fmt.Sprintf("%v=%s", t.Key(), t.Outcome))
 			}
 		}
 	}

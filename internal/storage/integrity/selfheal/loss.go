@@ -37,8 +37,8 @@ func FormatSpans(spans []OffsetSpan) string {
 type LossConsent struct {
 	// Offsets must equal the lost ranges. Their segments are read even if they have no known corruption.
 	Offsets []OffsetSpan `json:"offsets"`
-	// Outcomes decides the transactions whose outcome is unknown, by their first offset.
-	Outcomes map[int64]Outcome `json:"outcomes"`
+	// Outcomes decides the transactions whose outcome is unknown.
+	Outcomes map[TxnKey]Outcome `json:"outcomes"`
 	// IgnoreUnavailable accepts the loss although a replica that cannot be asked may have a copy.
 	IgnoreUnavailable bool `json:"ignore_unavailable"`
 	// Approve, if set, decides in place of the other fields. Transactions then get the suggested outcomes.
@@ -71,7 +71,7 @@ type LostRange struct {
 	Transactions      []*InterruptedTxn `json:"transactions"`
 	Accepted          bool              `json:"accepted"` // its segment was replaced
 
-	onlyData bool // the range provably held only data batches, so no transaction has ended in it
+	oneDataBatch bool // its corrupt bytes still look like a single batch that is no marker
 }
 
 // ReplicaResponse says why a replica has not supplied a range.
@@ -126,7 +126,7 @@ func (c LossConsent) covers(report *LossReport) error {
 			FormatSpans(c.Offsets))
 	}
 	// The operator may choose the outcome of a transaction if it is unknown, or repeat the one that is known.
-	mayChoose := map[int64]bool{}
+	mayChoose := map[TxnKey]bool{}
 	for _, lost := range report.Lost {
 		for _, r := range lost.Replicas {
 			if r.Unavailable && !c.IgnoreUnavailable {
@@ -135,16 +135,17 @@ func (c LossConsent) covers(report *LossReport) error {
 			}
 		}
 		for _, t := range lost.Transactions {
-			if _, decided := c.Outcomes[t.FirstOffset]; !t.Known && !decided {
-				return refuseLoss("the outcome of the transaction from offset %d is unknown; choose one, as in "+
-					"--transaction %[1]d=%s", t.FirstOffset, t.Outcome)
+			key := t.Key()
+			if _, decided := c.Outcomes[key]; !t.Known && !decided {
+				return refuseLoss("the outcome of the transaction from offset %d in offsets %v is unknown; choose one, as in "+
+					"--transaction %v=%s", t.FirstOffset, lost.OffsetSpan, key, t.Outcome)
 			}
-			mayChoose[t.FirstOffset] = mayChoose[t.FirstOffset] || !t.Known || t.Outcome == c.Outcomes[t.FirstOffset]
+			mayChoose[key] = !t.Known || t.Outcome == c.Outcomes[key]
 		}
 	}
-	for first := range c.Outcomes {
-		if !mayChoose[first] {
-			return refuseLoss("no transaction with an unknown outcome starts at offset %d; correct --transaction", first)
+	for key := range c.Outcomes {
+		if !mayChoose[key] {
+			return refuseLoss("no transaction with an unknown outcome starts at offset %v; correct --transaction", key)
 		}
 	}
 	return nil

@@ -32,7 +32,7 @@ func (r *Restorer) AcceptLoss(ctx context.Context, sources []Source, c LossConse
 	if err == nil && s.compacted && len(s.report.Repairable) > 0 {
 		err = markDirty()
 	}
-	for i := 0; err == nil && i < len(s.damaged); i++ {
+	for i := 0; err == nil && i < s.toReplace; i++ {
 		err = s.replaceDamaged(s.damaged[i])
 	}
 	return &s.report, err

@@ -8,97 +8,108 @@ import (
 	"tidemark/internal/storage/index"
 )
 
-// risk ranks the harm of leaving a transaction without a marker. It is worst if the transaction has certainly ended.
-// Without any later marker, it may block read_committed consumers forever. A later commit may expose records that were
-// aborted. A later abort has the same effect as the marker that would be suggested.
-func (t *InterruptedTxn) risk() int {
-	switch {
-	case t.Ended:
-		return 3
-	case t.NextMarker == "":
-		return 2
-	case t.NextMarker == Commit:
-		return 1
-	}
-	return 0
-}
-
-// dropEnded accounts for the markers that earlier ranges will get. If such a marker ends a transaction, the producer's
-// next batch begins a new one. If that batch comes after the start of this range, no transaction is open here.
-func (r *LostRange) dropEnded() {
-	r.Transactions = slices.DeleteFunc(r.Transactions, func(t *InterruptedTxn) bool {
-		switch e := t.earlier; {
-		case e == nil:
-		case e.Outcome == Continue:
-			t.FirstOffset = e.FirstOffset
-		default:
-			t.FirstOffset = e.nextOffset
-		}
-		return t.FirstOffset > r.First
-	})
-}
-
-// resumedAt returns FirstOffset, unless the operator lets the transaction continue across the previous lost range. A
-// new transaction may then in fact have begun with the producer's next batch, so it returns the offset of that batch.
-func (t *InterruptedTxn) resumedAt() int64 {
-	if t.earlier != nil && !t.earlier.Known && t.hasFreshRecords() {
-		return t.earlier.nextOffset
-	}
-	return t.FirstOffset
-}
-
-// placeMarkers sets the outcome of each transaction, and finds an offset for its marker. aborted is the stored
-// transaction index. The ranges must be handled in order.
-func (r *LostRange) placeMarkers(aborted []index.AbortedTxn, chosen map[int64]Outcome) error {
-	r.dropEnded()
-	taken := map[int64]bool{}
-	var certainMarkers int64 // how many offsets of the range certainly held a marker
-	for _, t := range r.Transactions {
-		// An entry of the transaction index whose marker lies in the range proves an abort.
-		for _, a := range aborted {
-			if !t.Known && a.ProducerID == t.ProducerID && a.FirstOffset <= t.resumedAt() && r.First <= a.LastOffset &&
-				a.LastOffset <= r.Last && !taken[a.LastOffset] {
-				t.Outcome = Abort
-				t.Known = true
-				t.Ended = true
-				t.markerOffset = a.LastOffset
-				taken[a.LastOffset] = true
+// decideOutcomes decides the lost ranges in order. All that one range passes on to the next is which transactions it
+// has left open.
+func (s *lossSurvey) decideOutcomes() error {
+	leftOpen := map[*openTxn]int64{} // their first offsets
+	for _, lost := range s.report.Lost {
+		for _, t := range lost.Transactions {
+			if first, found := leftOpen[t.scanned]; found {
+				t.FirstOffset = first
+				t.LaterRange = lost.First
 			}
 		}
-		if t.Known || t.Ended && t.hasFreshRecords() {
-			certainMarkers++
+		lost.Transactions = slices.DeleteFunc(lost.Transactions, func(t *InterruptedTxn) bool {
+			return t.FirstOffset == noOffset
+		})
+		i := s.view.Floor(lost.First)
+		aborted, err := s.view.Segments[i].StoredAborted()
+		if err != nil {
+			return err
+		}
+		lost.proveAborts(aborted)
+		if err := lost.placeMarkers(s.consent.Outcomes); err != nil {
+			return err
+		}
+		s.adoptEpochs(lost, s.view.NextOffset(i))
+		clear(leftOpen)
+		for _, t := range lost.Transactions {
+			if t.Outcome == Continue {
+				leftOpen[t.scanned] = t.FirstOffset
+			}
 		}
 	}
-	// There may be more transactions than offsets, so the operator's choices come first, and then the highest risks.
-	rank := func(t *InterruptedTxn) int {
-		switch {
-		case t.canDefer:
-			return 0
-		case chosen[t.FirstOffset] != "":
-			return math.MaxInt
+	return nil
+}
+
+// proveAborts restores the abort markers that the stored transaction index places in the range.
+func (r *LostRange) proveAborts(aborted []index.AbortedTxn) {
+	for _, t := range r.Transactions {
+		i := slices.IndexFunc(aborted, func(a index.AbortedTxn) bool {
+			return a.ProducerID == t.ProducerID && a.FirstOffset <= t.FirstOffset && r.First <= a.LastOffset &&
+				a.LastOffset <= r.Last && !r.hasMarkerAt(a.LastOffset)
+		})
+		if i >= 0 {
+			t.Outcome = Abort
+			t.Known = true
+			t.Ended = true
+			t.markerOffset = aborted[i].LastOffset
 		}
-		return t.risk()
 	}
+}
+
+func (r *LostRange) hasMarkerAt(offset int64) bool {
+	return slices.ContainsFunc(r.Transactions, func(t *InterruptedTxn) bool { return t.markerOffset == offset })
+}
+
+// risk ranks the harm of leaving a transaction without a marker.
+type risk int
+
+const (
+	noRisk         risk = iota // the producer's next marker is an abort, which is what would be suggested
+	laterCommit                // may expose records that were aborted
+	noLaterMarker              // may block read_committed consumers
+	noLaterBatch               // is more likely to block them
+	certainlyEnded             // would merge two transactions, or block those consumers
+	chosenMarker               // would ignore the operator's choice
+)
+
+func (t *InterruptedTxn) risk(choice Outcome) risk {
+	switch {
+	case choice != "":
+		return chosenMarker
+	case t.Ended:
+		return certainlyEnded
+	case t.nextOffset == math.MaxInt64:
+		return noLaterBatch
+	case t.NextMarker == "":
+		return noLaterMarker
+	case t.NextMarker == Commit:
+		return laterCommit
+	}
+	return noRisk
+}
+
+// placeMarkers gives each transaction without a proof the chosen outcome, or else a suggested one, and finds an offset
+// for its marker. There may be more transactions than offsets, so the highest risks come first.
+func (r *LostRange) placeMarkers(chosen map[TxnKey]Outcome) error {
 	slices.SortFunc(r.Transactions, func(a, b *InterruptedTxn) int {
-		return cmp.Or(cmp.Compare(rank(b), rank(a)), cmp.Compare(a.FirstOffset, b.FirstOffset))
+		return cmp.Or(cmp.Compare(b.risk(chosen[b.Key()]), a.risk(chosen[a.Key()])),
+			cmp.Compare(a.FirstOffset, b.FirstOffset))
 	})
 	free := r.First
 	for _, t := range r.Transactions {
-		for taken[free] {
+		for r.hasMarkerAt(free) {
 			free++
 		}
-		// The range held no marker, or only those of other transactions. That says nothing about an earlier range.
-		continues := (r.onlyData || certainMarkers == r.count()) && (t.earlier == nil || !t.earlier.deferred)
-		switch choice := chosen[t.FirstOffset]; {
+		choice := chosen[t.Key()]
+		suggestsContinue := t.risk(choice) == noRisk || r.oneDataBatch && !t.Ended || free > r.Last
+		switch {
 		case t.Known:
-		case !t.Ended && (continues || t.canDefer && free > r.Last):
-			t.Outcome = Continue
-			t.Known = true
-			t.deferred = !continues
 		case choice == Continue && t.Ended:
 			return refuseLoss("the transaction from offset %d has ended in the lost offsets, so it cannot continue; "+
 				"choose abort or commit", t.FirstOffset)
-		case choice == Continue || choice == "" && (t.risk() == 0 || free > r.Last):
+		case choice == Continue || choice == "" && suggestsContinue:
 			t.Outcome = Continue
 		case choice != "" && choice != Abort && choice != Commit:
 			return refuseLoss("the outcome %q is not valid: use abort, commit or continue", choice)
@@ -107,7 +118,6 @@ func (r *LostRange) placeMarkers(aborted []index.AbortedTxn, chosen map[int64]Ou
 		default:
 			t.Outcome = cmp.Or(choice, Abort)
 			t.markerOffset = free
-			taken[free] = true
 		}
 	}
 	return nil

@@ -15,8 +15,9 @@ type lossSurvey struct {
 	repair
 	consent    LossConsent
 	report     LossReport
-	hadOpenTxn map[int64]bool   // by producer id, just before the segments were pinned
-	damaged    []damagedSegment // up to the last one with a lost part; the ordinary repair handles the later ones
+	hadOpenTxn map[int64]bool // by producer id, just before the segments were pinned
+	damaged    []damagedSegment
+	toReplace  int // counts damaged up to the last one with a lost part; the ordinary repair handles the later ones
 }
 
 type damagedSegment struct {
@@ -46,7 +47,6 @@ func (s *lossSurvey) run() error {
 	s.view = view
 	s.compacted = s.Config.CleanupPolicy.Compact()
 	s.report = LossReport{Lost: []*LostRange{}, Repairable: []RepairableRange{}, CutFiles: []string{}}
-	needed := 0 // the length of s.damaged up to the last segment with a lost part
 	for i, seg := range view.Segments[:len(view.Segments)-1] {
 		s.compacted = s.compacted || seg.Corrupt() && seg.BaseOffset() < s.FirstDirty
 		lostBefore := len(s.report.Lost)
@@ -54,12 +54,11 @@ func (s *lossSurvey) run() error {
 			return err
 		}
 		if len(s.report.Lost) > lostBefore {
-			needed = len(s.damaged)
+			s.toReplace = len(s.damaged)
 		}
 	}
-	s.damaged = s.damaged[:needed]
 	s.report.Compacted = s.compacted
-	if needed == 0 {
+	if s.toReplace == 0 {
 		return nil
 	}
 	if err := s.checkNotUploaded(); err != nil {
@@ -169,7 +168,7 @@ func (s *lossSurvey) surveySegment(i int) error {
 			p.Pos = pos
 			p.End = pos
 			if p.lost != nil {
-				p.lost.onlyData = isOneDataBatch(d.Segment, c)
+				p.lost.oneDataBatch = isOneDataBatch(d.Segment, c)
 			}
 			d.parts = append(d.parts, p)
 		}
@@ -179,7 +178,7 @@ func (s *lossSurvey) surveySegment(i int) error {
 	return nil
 }
 
-// isOneDataBatch reports whether a corrupt range provably held a single data batch. It must still have a header that
+// isOneDataBatch reports whether a corrupt range appears to be a single data batch. It must still have a header that
 // matches its size and offsets. A marker with a flipped control bit would pass that test, so a batch with the size of a
 // marker must also be transactional and have a sequence number, which a marker lacks.
 func isOneDataBatch(s *segment.Segment, c segment.Corruption) bool {

@@ -2,8 +2,11 @@ package selfheal
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"slices"
+	"strconv"
+	"strings"
 
 	"tidemark/internal/storage/commitlog/logview"
 	"tidemark/internal/storage/format/producerstate"
@@ -12,9 +15,9 @@ import (
 )
 
 // A lost range may have held the marker of a transaction that was open at its start. Without that marker, the earlier
-// records would take the outcome of the producer's next transaction, or block read_committed consumers forever. Unless
-// the log proves what happened, the operator has to decide. A missing entry in the transaction index does not prove a
-// commit, because the index may have been rebuilt from the corrupt log.
+// records would take the outcome of the producer's next transaction, or block read_committed consumers forever. The only
+// accepted proof is an abort in the stored transaction index. In all other cases the operator has to decide, separately
+// for each range. A missing entry does not prove a commit, because the index may have been rebuilt from the corrupt log.
 
 // Outcome says what becomes of the records that a transaction wrote before a lost range.
 type Outcome string
@@ -26,36 +29,74 @@ const (
 	Continue Outcome = "continue"
 )
 
+// TxnKey names a transaction at one lost range. Its text is "650" at the first range that interrupts the transaction
+// from offset 650. If the transaction continues there, it is "650@900" at a later range that starts at offset 900.
+type TxnKey struct{ FirstOffset, LaterRange int64 }
+
+func (k TxnKey) String() string {
+	if k.LaterRange == 0 {
+		return strconv.FormatInt(k.FirstOffset, 10)
+	}
+	return fmt.Sprintf("%d@%d", k.FirstOffset, k.LaterRange)
+}
+
+// MarshalText implements [encoding.TextMarshaler].
+func (k TxnKey) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
+
+// UnmarshalText implements [encoding.TextUnmarshaler].
+func (k *TxnKey) UnmarshalText(text []byte) (err error) {
+	first, later, hasRange := strings.Cut(string(text), "@")
+	*k = TxnKey{}
+	k.FirstOffset, err = strconv.ParseInt(first, 10, 64)
+	if err == nil && hasRange {
+		k.LaterRange, err = strconv.ParseInt(later, 10, 64)
+	}
+	return err
+}
+
 // InterruptedTxn is a transaction that was open at the start of a lost range.
 type InterruptedTxn struct {
 	ProducerID  int64 `json:"producer_id"`
 	FirstOffset int64 `json:"first_offset"`
-	// Outcome is proven if Known is set. Otherwise it is the operator's choice, or else a suggestion.
+	// LaterRange is the first offset of this range if the transaction has continued across an earlier one, or else 0.
+	LaterRange int64 `json:"later_range,omitempty"`
+	// Outcome is a proven abort if Known is set. Otherwise it is the operator's choice, or else a suggestion.
 	Outcome Outcome `json:"outcome"`
 	Known   bool    `json:"known"`
-	// Ended means that its marker was certainly in a lost range.
+	// Ended means that its marker was certainly in this range.
 	Ended bool `json:"ended"`
 	// NextMarker is the producer's first marker after the range, if there is one.
 	NextMarker Outcome `json:"next_marker,omitempty"`
 
-	lost             *LostRange
+	scanned          *openTxn
 	epoch            int16
 	coordinatorEpoch int32
-	lastSequence     int32
-	earlier          *InterruptedTxn // the same transaction at the previous lost range
-	canDefer         bool            // a marker in the next lost range would have the same effect
-	deferred         bool            // this range has no room for the marker, so the next one must decide
-	nextOffset       int64           // of the producer's first batch after the range, or math.MaxInt64
-	markerOffset     int64           // of the marker to write, or -1
+	nextOffset       int64 // of the producer's first batch after the range, or math.MaxInt64
+	markerOffset     int64 // of the marker to write, or noOffset
 }
 
-// openTxn is the state of a transaction during a txnScan.
+const noOffset = -1
+
+// Key returns the key of the transaction in [LossConsent.Outcomes].
+func (t *InterruptedTxn) Key() TxnKey { return TxnKey{t.FirstOffset, t.LaterRange} }
+
+// openTxn is a producer's run of batches up to its next intact marker. Lost markers may divide it into several
+// transactions.
 type openTxn struct {
-	first        int64
-	epoch        int16
-	lastSequence int32
-	copied       bool              // it has a batch from another replica
-	interrupted  []*InterruptedTxn // one for each lost range during which it was open
+	first          int64
+	firstSinceLoss int64 // of the batches after the latest lost range, or noOffset
+	epoch          int16
+	copied         bool              // it has a batch from another replica
+	interrupted    []*InterruptedTxn // one for each lost range since first
+	sinceLastBatch []*InterruptedTxn // the last of those, which no batch of the producer has followed yet
+}
+
+// noteEnded records that a marker was lost after the producer's last batch. That says nothing about any one range if
+// there are several.
+func (o *openTxn) noteEnded() {
+	if len(o.sinceLastBatch) == 1 {
+		o.sinceLastBatch[0].Ended = true
+	}
 }
 
 // errStop ends a txnScan early.
@@ -88,10 +129,8 @@ func (s *lossSurvey) surveyTransactions() error {
 	}
 	x := txnScan{lossSurvey: s, open: map[int64]*openTxn{}, timestamp: record.NoTimestamp}
 	for _, e := range replay.producers.ActiveProducers() {
-		last, _ := e.LastBatch()
-		if e.CurrentTxnFirstOffset >= 0 {
-			x.open[e.ProducerID] = &openTxn{first: e.CurrentTxnFirstOffset, epoch: e.ProducerEpoch,
-				lastSequence: last.LastSequence}
+		if first := e.CurrentTxnFirstOffset; first >= 0 {
+			x.open[e.ProducerID] = &openTxn{first: first, firstSinceLoss: first, epoch: e.ProducerEpoch}
 		}
 	}
 	for i := s.first; i < len(segments) && err == nil; i++ {
@@ -109,23 +148,12 @@ func (s *lossSurvey) surveyTransactions() error {
 	if err != nil && !errors.Is(err, errStop) {
 		return err
 	}
-	// A missing marker proves nothing while a later segment is corrupt, because its repair may restore the marker.
-	lastDamaged := slices.Index(segments, s.damaged[len(s.damaged)-1].Segment)
-	if !slices.ContainsFunc(segments[lastDamaged+1:], (*segment.Segment).Corrupt) {
-		x.noteEnded()
-	}
-	for _, lost := range s.report.Lost {
-		i := s.view.Floor(lost.First)
-		aborted, err := segments[i].StoredAborted()
-		if err != nil {
-			return err
+	for producer, open := range x.open {
+		if !s.hadOpenTxn[producer] { // the broker has seen the marker
+			open.noteEnded()
 		}
-		if err := lost.placeMarkers(aborted, s.consent.Outcomes); err != nil {
-			return err
-		}
-		s.adoptEpochs(lost, s.view.NextOffset(i))
 	}
-	return nil
+	return s.decideOutcomes()
 }
 
 func (s *lossSurvey) noOpenTxnAt(offset int64) bool {
@@ -166,23 +194,23 @@ func (x *txnScan) scan(i int, parts []damagedPart) error {
 // transaction as interrupted.
 func (x *txnScan) visitPart(p damagedPart) error {
 	if p.lost == nil {
+		// A segment after the last lost range is left to the ordinary repair. Its copies only supply the next markers.
+		copied := p.From < x.view.NextOffset(x.view.Floor(x.damaged[x.toReplace-1].BaseOffset()))
 		_, err := x.fetch(p.patch, func(batch []byte) error {
 			h, _ := record.ParseHeader(batch) // fetch has verified it
-			return x.visitBatch(h, func() ([]byte, error) { return batch, nil }, true)
+			return x.visitBatch(h, func() ([]byte, error) { return batch, nil }, copied)
 		})
 		if err == nil && x.next < p.To {
-			err = x.checkGap(true)
+			err = x.checkGap(copied)
 		}
 		return err
 	}
 	for producer, open := range x.open {
-		t := &InterruptedTxn{ProducerID: producer, FirstOffset: open.first, lost: p.lost, epoch: open.epoch,
-			lastSequence: open.lastSequence, nextOffset: math.MaxInt64, markerOffset: -1}
-		if n := len(open.interrupted); n > 0 {
-			t.earlier = open.interrupted[n-1]
-			t.earlier.canDefer = !t.hasFreshRecords()
-		}
+		t := &InterruptedTxn{ProducerID: producer, FirstOffset: open.firstSinceLoss, scanned: open, epoch: open.epoch,
+			nextOffset: math.MaxInt64, markerOffset: noOffset}
+		open.firstSinceLoss = noOffset
 		open.interrupted = append(open.interrupted, t)
+		open.sinceLastBatch = append(open.sinceLastBatch, t)
 		p.lost.Transactions = append(p.lost.Transactions, t)
 		x.unresolved++
 	}
@@ -230,18 +258,22 @@ func (x *txnScan) visitBatch(h record.Header, entry func() ([]byte, error), copi
 	}
 	open := x.open[h.ProducerID]
 	if open == nil {
-		open = &openTxn{first: h.BaseOffset}
+		open = &openTxn{first: h.BaseOffset, firstSinceLoss: noOffset}
 		x.open[h.ProducerID] = open
 	}
-	for _, t := range open.interrupted {
-		if t.nextOffset == math.MaxInt64 {
-			t.followedBy(h, t.lost == x.report.Lost[x.lostPassed-1])
-		}
+	if !h.IsControl() && h.ProducerEpoch > open.epoch {
+		open.noteEnded()
 	}
+	for _, t := range open.sinceLastBatch {
+		t.nextOffset = h.BaseOffset
+	}
+	open.sinceLastBatch = nil
 	if !h.IsControl() {
 		open.epoch = h.ProducerEpoch
 		open.copied = open.copied || copied
-		open.lastSequence = record.AddSequence(h.BaseSequence, h.LastOffsetDelta())
+		if open.firstSinceLoss == noOffset {
+			open.firstSinceLoss = h.BaseOffset
+		}
 		return x.ctx.Err()
 	}
 	aborts, err := segment.IsAbort(h, entry)
@@ -254,35 +286,4 @@ func (x *txnScan) visitBatch(h record.Header, entry func() ([]byte, error), copi
 	x.unresolved -= len(open.interrupted)
 	delete(x.open, h.ProducerID)
 	return err
-}
-
-// followedBy draws conclusions from the producer's next batch. That is possible only if the batch follows directly,
-// without another lost range before it.
-//
-//   - A higher producer epoch shows that the transaction has ended in the lost range.
-//   - The sequence numbers can show that the range held only this producer's records. If the last sequence before a
-//     range of 10 offsets is 41 and the next one is 52, no offset is left for a marker.
-func (t *InterruptedTxn) followedBy(h record.Header, directly bool) {
-	t.nextOffset = h.BaseOffset
-	switch n := t.lost.count(); {
-	case !directly || h.IsControl():
-	case h.ProducerEpoch > t.epoch:
-		t.Ended = true
-	case t.hasFreshRecords() && n < math.MaxInt32 && h.BaseSequence == record.AddSequence(t.lastSequence, int32(n)+1):
-		t.lost.onlyData = true // every offset took a sequence number
-	}
-}
-
-// hasFreshRecords reports whether the producer's last batch comes after all earlier lost ranges.
-func (t *InterruptedTxn) hasFreshRecords() bool {
-	return t.earlier == nil || t.earlier.nextOffset < t.lost.First
-}
-
-// noteEnded finds the transactions whose end the broker has seen, although no batch of their producer follows.
-func (x *txnScan) noteEnded() {
-	for producer, open := range x.open {
-		if n := len(open.interrupted); n > 0 && open.interrupted[n-1].nextOffset == math.MaxInt64 && !x.hadOpenTxn[producer] {
-			open.interrupted[n-1].Ended = true
-		}
-	}
 }

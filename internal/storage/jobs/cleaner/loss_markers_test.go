@@ -1,7 +1,6 @@
 package cleaner
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -23,21 +22,33 @@ func (s txnScript) isCorrupt(offset int64) bool {
 	return offset < int64(len(s)) && strings.HasSuffix(s[offset], "!")
 }
 
-// outcome returns how the transaction with a record at an offset has really ended.
-func (s txnScript) outcome(offset int64) selfheal.Outcome {
+// marker returns the offset and the outcome of the marker that has really ended the transaction with a record at an
+// offset.
+func (s txnScript) marker(offset int64) (int64, selfheal.Outcome) {
 	isMarker := func(word string) bool { return word[0] != 'd' && word[1] == s[offset][1] }
-	rest := s[offset:]
-	if rest[slices.IndexFunc(rest, isMarker)][0] == 'c' {
-		return selfheal.Commit
+	at := offset + int64(slices.IndexFunc(s[offset:], isMarker))
+	if s[at][0] == 'c' {
+		return at, selfheal.Commit
 	}
-	return selfheal.Abort
+	return at, selfheal.Abort
+}
+
+// trueAnswer says what has really become of a transaction in a lost range.
+func (s txnScript) trueAnswer(lost selfheal.OffsetSpan, t *selfheal.InterruptedTxn) selfheal.Outcome {
+	if at, outcome := s.marker(t.FirstOffset); at <= lost.Last {
+		return outcome
+	}
+	return selfheal.Continue
 }
 
 // intactCommitted returns the offsets that a read_committed consumer should get after the loss. The log ends with a
 // record outside of any transaction.
 func (s txnScript) intactCommitted() (offsets []int64) {
 	for offset := range int64(len(s)) {
-		if s[offset][0] == 'd' && !s.isCorrupt(offset) && s.outcome(offset) == selfheal.Commit {
+		if s[offset][0] != 'd' || s.isCorrupt(offset) {
+			continue
+		}
+		if _, outcome := s.marker(offset); outcome == selfheal.Commit {
 			offsets = append(offsets, offset)
 		}
 	}
@@ -98,7 +109,7 @@ func (w *testLog) loseTxnIndexes() {
 	w.corruptBatches(between(0, 0)) // finds the corruption again
 }
 
-// An operator who knows the real outcomes must get the real result, unless accept-loss refuses.
+// An operator who knows the real outcomes must get the real result, and is never refused.
 func TestTrueAnswersGiveTheTrueResult(t *testing.T) {
 	scripts := []txnScript{
 		strings.Fields("d0 d1 c1! d0 c0! d1 a1"),
@@ -109,48 +120,61 @@ func TestTrueAnswersGiveTheTrueResult(t *testing.T) {
 	for range trial.Count(1000, 100) {
 		scripts = append(scripts, randomTxnScript(rng))
 	}
-	accepted := 0
 	for _, s := range scripts {
 		for _, hasIndexes := range []bool{true, false} {
 			w := s.write(t)
 			if !hasIndexes {
 				w.loseTxnIndexes()
 			}
-			c, err := w.answer(func(txn *selfheal.InterruptedTxn) selfheal.Outcome { return s.outcome(txn.FirstOffset) })
-			if err == nil {
+			c, err := w.answer(s.trueAnswer)
+			if err == nil && len(c.Offsets) > 0 {
 				err = w.accept(c)
 			}
-			if errors.As(err, new(*selfheal.LossRefusedError)) {
-				continue
+			if err != nil {
+				t.Fatalf("%v with indexes %t and %v: %v", s, hasIndexes, c.Outcomes, err)
 			}
-			must.Succeed(t, err)
-			accepted++
 			if got, want := w.committed(), s.intactCommitted(); !slices.Equal(got, want) {
 				t.Errorf("%v with indexes %t and %v: committed %v, want %v", s, hasIndexes, c.Outcomes, got, want)
 			}
 		}
 	}
-	if accepted < len(scripts) {
-		t.Errorf("only %d of %d losses were accepted", accepted, 2*len(scripts))
+}
+
+// The suggestions may hide committed records, but must be accepted, and must end every transaction.
+func TestSuggestionsLeaveNoTransactionOpen(t *testing.T) {
+	rng := rand.New(rand.NewPCG(trial.Seed(t), 2))
+	for range trial.Count(1000, 100) {
+		s := randomTxnScript(rng)
+		w := s.write(t)
+		if rng.IntN(2) == 0 {
+			w.loseTxnIndexes()
+		}
+		if c := w.consent(); len(c.Offsets) > 0 {
+			must.Succeed(t, w.accept(c))
+		}
+		if end := w.log.EndOffset(); w.log.LastStableOffset(end) != end {
+			t.Errorf("%v is stable only up to offset %d", s, w.log.LastStableOffset(end))
+		}
 	}
 }
 
-// Two markers of a producer are lost, and the transaction index proves that the second was an abort.
-func TestContinuedTransactionMeetsALostAbort(t *testing.T) {
+func TestEachRangeNeedsItsOwnAnswer(t *testing.T) {
+	w := txnScript(strings.Fields("d0 d0! d0 c0! d0 a0! d0 c0")).write(t)
+	c := selfheal.LossConsent{Offsets: w.consent().Offsets, Outcomes: map[selfheal.TxnKey]selfheal.Outcome{}}
+	w.wantRefusal("--transaction 0=continue", c)
+	c.Outcomes[selfheal.TxnKey{FirstOffset: 0}] = selfheal.Continue
+	w.wantRefusal("--transaction 0@3=abort", c)
+	c.Outcomes[selfheal.TxnKey{FirstOffset: 0, LaterRange: 3}] = selfheal.Commit
+	must.Succeed(t, w.accept(c)) // the index proves the abort at offset 5
+	if got := w.committed(); !slices.Equal(got, []int64{0, 2, 6, 8}) {
+		t.Errorf("committed %v, want offsets 0, 2, 6 and 8", got)
+	}
+}
+
+// The abort at offset 3 belongs to the transaction from offset 2, and proves nothing about offset 0.
+func TestLaterAbortIsNoProofForAContinuedTransaction(t *testing.T) {
 	w := txnScript(strings.Fields("d0 c0! d0 a0! d0 c0")).write(t)
 	c := w.consent()
-	c.Outcomes = map[int64]selfheal.Outcome{0: selfheal.Continue}
-	must.Succeed(t, w.accept(c))
-	if got := w.committed(); !slices.Equal(got, []int64{4, 6}) {
-		t.Errorf("committed %v, want only offsets 4 and 6", got)
-	}
-}
-
-// The commit at offset 2 is lost, and other transactions take the markers at offsets 2 and 4. The abort at offset 6
-// proves nothing about offset 1.
-func TestDeferredMarkerIsNoProofOfAnAbort(t *testing.T) {
-	w := txnScript(strings.Fields("d1 d0 c0! d2 a2! d0 a0! c1 d0 c0")).write(t)
-	if c := w.consent(); c.Outcomes[1] == "" {
-		t.Errorf("the operator is not asked about offset 1: %v", c.Outcomes)
-	}
+	c.Outcomes = map[selfheal.TxnKey]selfheal.Outcome{{FirstOffset: 0}: selfheal.Continue}
+	w.wantRefusal("--transaction 0@3=", c)
 }

@@ -35,43 +35,30 @@ func (w *testLog) lossSource() selfheal.Source {
 // consent agrees to a preview and its suggestions.
 func (w *testLog) consent(sources ...selfheal.Source) selfheal.LossConsent {
 	w.t.Helper()
-	c, err := w.answer(func(t *selfheal.InterruptedTxn) selfheal.Outcome { return t.Outcome }, sources...)
+	c, err := w.answer(func(_ selfheal.OffsetSpan, t *selfheal.InterruptedTxn) selfheal.Outcome {
+		return t.Outcome
+	}, sources...)
 	must.Succeed(w.t, err)
 	return c
 }
 
-// answer agrees to a preview, and chooses the unknown outcomes. A choice can raise a question about a later
-// transaction, so it previews again until there is none.
-func (w *testLog) answer(choose func(*selfheal.InterruptedTxn) selfheal.Outcome, sources ...selfheal.Source) (
-	selfheal.LossConsent, error) {
-	c := selfheal.LossConsent{Outcomes: map[int64]selfheal.Outcome{}}
-	for chosen := -1; len(c.Outcomes) > chosen; {
-		chosen = len(c.Outcomes)
+// answer agrees to a preview, and chooses the unknown outcomes. A choice can change the questions about later ranges, so
+// it previews again after each range.
+func (w *testLog) answer(choose func(selfheal.OffsetSpan, *selfheal.InterruptedTxn) selfheal.Outcome,
+	sources ...selfheal.Source) (selfheal.LossConsent, error) {
+	c := selfheal.LossConsent{Outcomes: map[selfheal.TxnKey]selfheal.Outcome{}}
+	for i := 0; ; i++ {
 		report, err := w.log.Restorer().PreviewLoss(w.t.Context(), sources, c)
-		if err != nil {
+		if err != nil || i >= len(report.Lost) {
 			return c, err
 		}
 		c.Offsets = report.Spans()
-		for _, lost := range report.Lost {
-			for _, t := range lost.Transactions {
-				if !t.Known && c.Outcomes[t.FirstOffset] == "" {
-					c.Outcomes[t.FirstOffset] = choose(t)
-				}
+		for _, t := range report.Lost[i].Transactions {
+			if !t.Known {
+				c.Outcomes[t.Key()] = choose(report.Lost[i].OffsetSpan, t)
 			}
 		}
 	}
-	return c, nil
-}
-
-// leavesTransactionOpen reports whether a preview suggests that a transaction continues although it sees no marker,
-// which may be in a later corrupt range.
-func (w *testLog) leavesTransactionOpen(source selfheal.Source) bool {
-	report := must.Value(w.log.Restorer().PreviewLoss(w.t.Context(), []selfheal.Source{source}, selfheal.LossConsent{}))
-	last, corrupt := report.Lost[len(report.Lost)-1], w.log.CorruptRanges()
-	staysOpen := func(t *selfheal.InterruptedTxn) bool {
-		return !t.Known && t.Outcome == selfheal.Continue && t.NextMarker == ""
-	}
-	return corrupt[len(corrupt)-1].From > last.Last && slices.ContainsFunc(last.Transactions, staysOpen)
 }
 
 func (w *testLog) accept(c selfheal.LossConsent, sources ...selfheal.Source) error {
@@ -106,9 +93,6 @@ func TestAcceptLossKeepsEverythingElse(t *testing.T) {
 			}
 			w.corruptBatches(func(h record.Header) bool { return lost[h.BaseOffset] || rng.IntN(15) == 0 })
 			peer.corruptBatches(func(h record.Header) bool { return lost[h.BaseOffset] })
-			if w.leavesTransactionOpen(peer.lossSource()) {
-				_ = w.repair(peer.source()) // restores the markers in later segments, but fails for the lost offsets
-			}
 			c := w.consent(peer.lossSource())
 			must.Succeed(t, w.accept(c, peer.lossSource()))
 			must.Succeed(t, w.repair(peer.source()))
@@ -179,7 +163,7 @@ func TestLostMarkerNeedsADecision(t *testing.T) {
 		w.corruptBatches(between(0, 0))
 		c := selfheal.LossConsent{Offsets: []selfheal.OffsetSpan{{First: 1, Last: 1}}}
 		w.wantRefusal("--transaction 0=abort", c)
-		c.Outcomes = map[int64]selfheal.Outcome{0: outcome}
+		c.Outcomes = map[selfheal.TxnKey]selfheal.Outcome{{FirstOffset: 0}: outcome}
 		must.Succeed(t, w.accept(c))
 		if got := w.committed(); !slices.Equal(got, want) {
 			t.Errorf("%s: committed %v, want %v", outcome, got, want)
