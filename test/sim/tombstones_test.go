@@ -31,9 +31,9 @@ type absence struct {
 
 const missedExpiry = "may have missed an expired tombstone"
 
-// withAbsence stops broker 2 and runs a scenario that brings it back. If the broker must warn, the test follows the
-// warning's advice. It then checks what each replica serves.
-func withAbsence(policy string, warns bool, scenario func(absence)) scenarioFunc {
+// withAbsence stops broker 2 and runs a scenario that brings it back. It then checks what each replica serves, and
+// whether broker 2 has copied its log again.
+func withAbsence(policy string, copiesAgain bool, scenario func(absence)) scenarioFunc {
 	return func(t *testing.T, c *cluster.Cluster) {
 		c.CreateTopic(t, "t", eagerCompaction(policy), []int32{1, 2, 3})
 		a := absence{c, t, c.Client(t), c.Client(t, kgo.TransactionalID("a")), c.Client(t, kgo.TransactionalID("c")),
@@ -51,12 +51,6 @@ func withAbsence(policy string, warns bool, scenario func(absence)) scenarioFunc
 		put(t, a.aborts, "committed", "yes")
 		must.Succeed(t, a.aborts.EndTransaction(t.Context(), kgo.TryCommit))
 		scenario(a)
-		if warns {
-			c.WaitInSync(t, "t")
-			a.follower.Stop(t)
-			must.Succeed(t, a.follower.FS.RemoveAll(a.follower.Dir()+"/t-0"))
-			a.follower.Start(t)
-		}
 		want := map[string]string{"replaced": "2", "committed": "yes", "filler": "x"}
 		if offsetOf(t, c, replica.Earliest) == 0 {
 			want["kept"] = "unique"
@@ -67,8 +61,8 @@ func withAbsence(policy string, warns bool, scenario func(absence)) scenarioFunc
 			if got := n.Table(t, "t"); !maps.Equal(got, want) {
 				t.Errorf("%v serves %v, want %v", n, got, want)
 			}
-			if got := strings.Contains(n.History(), missedExpiry); got != (warns && n == a.follower) {
-				t.Errorf("%v has warned: %v", n, got)
+			if got := strings.Contains(n.History(), missedExpiry); got != (copiesAgain && n == a.follower) {
+				t.Errorf("%v has copied its log again: %v", n, got)
 			}
 		}
 	}
@@ -267,7 +261,7 @@ func TestCopyOfACompactedLogContinuesAcrossElections(t *testing.T) {
 		c.WaitInSync(t, "t")
 		c.MakeLeader(t, "t", added)
 		if keys := len(added.Table(t, "t")); keys != 61 || strings.Contains(added.History(), missedExpiry) {
-			t.Errorf("the new replica has %d keys, want 61 and no warning", keys)
+			t.Errorf("the new replica has %d keys, want 61 from a single copy", keys)
 		}
 	})
 }

@@ -62,9 +62,9 @@ type fetchState struct {
 
 	refusesTruncation bool // the last response asked for a truncation of committed records; see truncation.refused
 
-	stopped bool      // fetching is suspended until the next leader epoch
-	joinBy  time.Time // the deadline for a replica that has caught up to join the ISR; see needsCatchUp
-	absence absence   // see checkExpiry
+	stopped   bool      // fetching is suspended until the next leader epoch
+	joinBy    time.Time // the deadline for a replica that has caught up to join the ISR; see needsCatchUp
+	wasAbsent bool      // it is catching up after more than delete.retention.ms; see missesExpiry
 
 	lastResponse uint64 // fetcher.responses when a response last listed the partition
 }

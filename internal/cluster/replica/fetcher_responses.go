@@ -112,9 +112,10 @@ func (f *fetcher) handlePartition(state *fetchState, result *kmsg.FetchResponseT
 			return
 		}
 		if state.at.end >= d.highWatermark {
-			state.absence = noAbsence
-		} else {
-			f.checkExpiry(state, d, protocol.Expiry(&result.UnknownTags))
+			state.wasAbsent = false
+		} else if f.missesExpiry(state, d, protocol.Expiry(&result.UnknownTags)) {
+			f.scheduleNext(state, f.copyAgain(state, d.logStart))
+			return
 		}
 		// These appends may wait for a sync, so they are left to appendConcurrently.
 		if len(d.batches) > 0 && (state.at.lastEpoch != state.at.leaderEpoch || state.partition.defersFlushes()) {

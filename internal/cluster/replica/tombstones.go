@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"fmt"
 	"math"
 	"time"
 
@@ -10,10 +11,10 @@ import (
 
 // A follower that fetches across an expired tombstone or marker keeps a deleted value, or gives a transaction the wrong
 // outcome. Nothing expires while a replica is out of sync, but that does not protect a follower of Kafka, or a replica
-// that was unassigned or restored from a backup. Such a follower continues as in Kafka, and logs a warning.
+// that was unassigned or restored from a backup. Such a follower empties its log, and copies it again.
 
-// minCopyPause is how long a throttle or an election may pause a copy without a warning, even if delete.retention.ms is
-// shorter.
+// minCopyPause is how long a throttle or an election may pause a copy without restarting it, even if
+// delete.retention.ms is shorter.
 const minCopyPause = 10 * time.Minute
 
 // expiryState is what a replica needs to tell whether it, or one of its followers, may have missed an expired tombstone
@@ -34,25 +35,16 @@ func (p *Partition) expiryBounds(log *commitlog.Log) *commitlog.ExpiryBounds {
 	return nil
 }
 
-// absence says whether a follower is catching up after it was away for longer than delete.retention.ms.
-type absence uint8
-
-const (
-	noAbsence       absence = iota
-	longAbsence             // the follower will warn if a response skips offsets that it may need
-	reportedAbsence         // the warning has been logged
-)
-
-// checkExpiry warns if a response skips offsets that may have held a tombstone or marker that the follower needs. The
-// replica inherits the leader's bounds for those offsets.
+// missesExpiry reports whether a response skips offsets that may have held a tombstone or marker that the follower
+// needs. The replica inherits the leader's bounds for the skipped offsets.
 //
 // For example, a follower has a value at offset 5 and stops. The leader appends a tombstone for its key at offset 20,
 // and later compacts both records away. The follower never gets offset 20, and keeps the deleted value.
-func (f *fetcher) checkExpiry(state *fetchState, d fetchedData, reported *protocol.ExpiryBounds) {
+func (f *fetcher) missesExpiry(state *fetchState, d fetchedData, reported *protocol.ExpiryBounds) bool {
 	p := state.partition
 	log, err := p.Log()
 	if err != nil || state.at.tiered {
-		return
+		return false
 	}
 	var leader commitlog.ExpiryBounds
 	if reported != nil {
@@ -62,22 +54,26 @@ func (f *fetcher) checkExpiry(state *fetchState, d fetchedData, reported *protoc
 	}
 	safeFrom := max(leader.Expired, leader.Unknown)
 	if state.at.end >= safeFrom || len(d.batches) == 0 {
-		return
+		return false
 	}
-	if state.absence == noAbsence && !log.IsEmptyFrom(d.logStart) && f.wasAbsent(state, log) {
-		state.absence = longAbsence
-	}
+	state.wasAbsent = !log.IsEmptyFrom(d.logStart) && (state.wasAbsent || f.wasAbsent(state, log))
 	from, to := commitlog.MissingOffsets(d.batches, state.at.end)
 	if from >= min(to, safeFrom) {
-		return
+		return false
 	}
 	p.expiry.history.Raise(commitlog.ExpiryBounds{Expired: min(leader.Expired, to), Unknown: min(leader.Unknown, to)})
-	if state.absence == longAbsence {
-		state.absence = reportedAbsence
-		f.cluster.logger.Warn("this replica may have missed an expired tombstone or transaction marker; to copy it "+
-			"again, stop this broker and remove the partition's directory while the other replicas are in sync",
-			"partition", p.Name().String(), "leader", f.leader, "offset", from)
+	return state.wasAbsent
+}
+
+// copyAgain empties the follower's log. The log lacks committed records, so no election could have relied on it.
+func (f *fetcher) copyAgain(state *fetchState, leaderStart int64) error {
+	if _, err := state.partition.restart(state.at, max(state.at.start, leaderStart)); err != nil {
+		state.stopped = isPermanent(err)
+		return fmt.Errorf("empty the log to copy it again: %w", err)
 	}
+	f.cluster.logger.Warn("this replica may have missed an expired tombstone or transaction marker; copying its log again",
+		"partition", state.partition.Name().String(), "leader", f.leader, "end", state.at.end)
+	return nil
 }
 
 // wasAbsent reports whether the follower's log has not been written for delete.retention.ms.

@@ -39,7 +39,7 @@ func absentDuringCompaction(t *testing.T, absence time.Duration) (*testCluster, 
 	return w, w.nodes[2]
 }
 
-func TestFollowerOfKafkaWarnsOnlyAfterALongAbsence(t *testing.T) {
+func TestFollowerOfKafkaCopiesAgainOnlyAfterALongAbsence(t *testing.T) {
 	for absence, want := range map[time.Duration]int{time.Hour: 0, 48 * time.Hour: 1} {
 		w, n := absentDuringCompaction(t, absence)
 		var output strings.Builder

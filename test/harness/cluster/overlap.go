@@ -44,8 +44,6 @@ type overlap struct {
 	trapped       chan *Node
 	traps         atomic.Bool
 	requests      sync.WaitGroup
-
-	historyBeforeLoss string // the log of the broker "lossy" until it lost segments; empty if it lost none
 }
 
 type timedStep struct {
@@ -101,7 +99,6 @@ func (s *overlap) checkRecovery() {
 	c.EndFaults(t)
 	s.requests.Wait()
 	s.awaitAll()
-	s.copyOutdatedLogsAgain()
 	for _, b := range s.corrupted {
 		if slices.Contains(c.Partitions(t, b.topic)[b.partition].Replicas, b.node.ID) {
 			b.awaitRepair(t, b.fetchFromReplica)

@@ -3,10 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"path/filepath"
-	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -49,26 +46,6 @@ func (s *overlap) planAbsence() []func() {
 	s.setProducerExpiry(admin, kadm.AlterConfig{Op: kadm.DeleteConfig})
 	s.ends[0].at = time.Now().Add(s.upTo(10 * time.Second))
 	return []func(){s.maybe(s.loseSegments)}
-}
-
-var missedExpiry = regexp.MustCompile(`may have missed an expired tombstone.* partition=(\S+)`)
-
-// copyOutdatedLogsAgain follows the advice of a broker that has returned with only its older segments, after the others
-// had let tombstones expire. doc/guides/retention.md describes that limit. Any other broker must not need this.
-func (s *overlap) copyOutdatedLogsAgain() {
-	n := s.lossy
-	warnings := missedExpiry.FindAllStringSubmatch(strings.TrimPrefix(n.History(), s.historyBeforeLoss), -1)
-	if s.historyBeforeLoss == "" || len(warnings) == 0 {
-		return
-	}
-	n.Stop(s.t)
-	for _, warning := range warnings {
-		s.Cluster.Logf(s.t, "%v copies %s again", n, warning[1])
-		must.Succeed(s.t, n.FS.RemoveAll(filepath.Join(n.Dir(), warning[1])))
-	}
-	s.Counts["operator: copy again"]++
-	n.Start(s.t)
-	s.awaitAll()
 }
 
 func (s *overlap) setProducerExpiry(admin *kadm.Client, change kadm.AlterConfig) {

@@ -125,7 +125,6 @@ func (b *storedBatch) fetchFromReplica(ctx context.Context, t testing.TB) error 
 
 func (s *overlap) loseSegments() {
 	s.stopOrKill(s.lossy)
-	s.historyBeforeLoss = s.lossy.History()
 	for _, topic := range s.all {
 		for p := range s.assignments[topic] {
 			// The first segment of a tiered log is a documented limit.
