@@ -105,6 +105,29 @@ func TestRestoredEpochsOmitARaisedOne(t *testing.T) {
 	}
 }
 
+// Either flip gives the epochs 0, 0, 1, 0, 1, 1, and without the checkpoint nothing shows which batch is wrong.
+func TestAmbiguousEpochIsNotServedAfterTheCheckpointIsLost(t *testing.T) {
+	for bad, epochs := range map[int][]int32{2: {0, 0, 0, 0, 1, 1, 1}, 3: {0, 0, 1, 1, 1, 1, 1}} {
+		w, batches := logWithEpochs(t, epochs...)
+		want := w.log.Epochs()
+		must.Succeed(t, w.close(), w.mem.Remove(testDir+"/"+checkpoint.LeaderEpochFile))
+		must.Succeed(t, w.mem.FlipBit(segmentPath(0, layout.Log), int64(bad*len(batches[0])+leaderEpochByte), 0))
+		must.Succeed(t, w.open())
+		if got, err := readBytes(w.log, int64(2*bad), 1); err == nil {
+			t.Errorf("batch %d is served with epoch %d", bad, record.Batch(got).Header().LeaderEpoch)
+		}
+		fetch := func(_ context.Context, offset int64) ([]byte, error) { return batches[offset/2], nil }
+		for offset := range w.log.EndOffset() {
+			_, _ = readBytes(w.log, offset, 1) // finds the other batch
+		}
+		must.Value(w.log.Restorer().Repair(t.Context(), oneSource(w.log.EndOffset(), fetch), nil))
+		must.Succeed(t, checkReadsAround(w.log, batches[:6], -1, 0))
+		if got := w.log.Epochs(); !slices.Equal(got, want) {
+			t.Errorf("batch %d: epochs %v, want %v", bad, got, want)
+		}
+	}
+}
+
 func TestTruncationDoesNotReplayACorruptHeader(t *testing.T) {
 	w, batches := logWithEpochs(t, 0, 0, 0, 0)
 	must.Succeed(t, w.mem.FlipBit(segmentPath(0, layout.Log), int64(len(batches[0])+producerIDByte), 0))

@@ -14,8 +14,8 @@ const reasonEpoch = "leader epoch"
 // EpochProblem returns why the leader epoch of the batch h at pos is corrupt, or "". end is the length of the log.
 //
 // No checksum covers that field, or the leader epoch checkpoint. If the two disagree, the batch counts as corrupt only
-// if its neighbors in the segment agree with the checkpoint. If its epoch equals or lies between theirs, the
-// checkpoint may just as well be wrong, so that counts only with [Env.StrictEpochs].
+// if each of its neighbors in the segment agrees with the checkpoint or is out of order with it. If its epoch equals or
+// lies between theirs, the checkpoint may just as well be wrong, so that counts only with [Env.StrictEpochs].
 //
 // For example, if the checkpoint gives three batches the epoch 5 and they have 5, 9, 5, the second is corrupt. If it
 // gives them 5, 5, 6 and they have 5, 6, 6, the checkpoint may merely have the wrong start for epoch 6.
@@ -27,11 +27,11 @@ func (s *Segment) EpochProblem(h record.Header, pos, end int64) string {
 		s.env.EpochMismatch()
 	}
 	after, hasAfter, err := s.headerAt(pos+int64(h.SizeBytes), end)
-	if err != nil || hasAfter && !s.matchesEpochCache(&after) {
+	if err != nil || hasAfter && !s.matchesEpochCache(&after) && h.LeaderEpoch <= after.LeaderEpoch {
 		return ""
 	}
 	before, hasBefore := s.HeaderBefore(h.BaseOffset, pos)
-	if hasBefore && !s.matchesEpochCache(&before) {
+	if hasBefore && !s.matchesEpochCache(&before) && before.LeaderEpoch <= h.LeaderEpoch {
 		return ""
 	}
 	equalsNeighbor := hasBefore && before.LeaderEpoch == h.LeaderEpoch || hasAfter && after.LeaderEpoch == h.LeaderEpoch

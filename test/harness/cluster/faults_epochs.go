@@ -18,12 +18,17 @@ type epochRange struct{ lowest, highest int32 }
 
 func epochOf(batch []byte) int32 { return int32(binary.BigEndian.Uint32(batch[epochStart:])) }
 
-// plausibleEpochs returns the leader epochs that batch i could have if at most the batch before it were corrupt. In the
-// sequence 0, 1, 0, 1, for example, nothing shows whether the second or the third epoch is wrong.
+// plausibleEpochs returns the leader epochs that batch i could have without a sign of corruption. A lower epoch than that
+// of the batch before it is such a sign, except at the start of a segment or at the end of the log, where a broker
+// that restores its checkpoint may blame only the earlier batch.
 func plausibleEpochs(batches []*storedBatch, i int) epochRange {
 	plausible := epochRange{lowest: 0, highest: math.MaxInt32}
-	if i >= 2 {
-		plausible.lowest = epochOf(batches[i-2].intact)
+	trusted := i - 1
+	if batches[i].pos == 0 || i+1 == len(batches) {
+		trusted--
+	}
+	if trusted >= 0 {
+		plausible.lowest = epochOf(batches[trusted].intact)
 	}
 	if i+1 < len(batches) {
 		plausible.highest = epochOf(batches[i+1].intact)

@@ -39,6 +39,8 @@ type epochReader struct {
 	entries        []checkpoint.EpochEntry
 	end            int64 // offset after the last batch read, or -1
 	lastBeganEpoch bool  // the last entry comes from the last batch read
+	// dropped is the epoch that the last batch has contradicted, with the offset of that batch, or nil.
+	dropped *checkpoint.EpochEntry
 }
 
 // read collects the epochs of all segments. Leader epochs never decrease, so a segment needs no scan if it starts with
@@ -136,9 +138,18 @@ func eachHeader(ctx context.Context, log io.ReaderAt, size, base, limit int64, f
 
 // note records the epoch of a batch. logBase is the base offset of the log.
 func (r *epochReader) note(logBase int64, h record.Header) {
+	start := h.BaseOffset
+	if d := r.dropped; d != nil && h.LeaderEpoch >= d.Epoch {
+		// In the epochs 0, 1, 0, 1, either batch in the middle may be the corrupt one. If the entry begins at the second
+		// of them, both contradict the entries, so neither is served before another replica has confirmed it.
+		start = d.StartOffset
+		r.entries = slices.DeleteFunc(r.entries, func(e checkpoint.EpochEntry) bool { return e.StartOffset >= start })
+	}
+	r.dropped = nil
 	if n := len(r.entries); r.lastBeganEpoch && 0 <= h.LeaderEpoch && h.LeaderEpoch < r.entries[n-1].Epoch {
 		// One of the two epochs is corrupt. Keep the lower one, because an epoch that is too high would hide all later
 		// ones: of the epochs 3, 900, 3, 4, only 3 and 900 would get an entry.
+		r.dropped = &checkpoint.EpochEntry{Epoch: r.entries[n-1].Epoch, StartOffset: h.BaseOffset}
 		if n == 1 {
 			r.entries[0].Epoch = h.LeaderEpoch
 		} else {
@@ -148,7 +159,6 @@ func (r *epochReader) note(logBase int64, h record.Header) {
 	n := len(r.entries)
 	r.lastBeganEpoch = h.LeaderEpoch >= 0 && (n == 0 || r.entries[n-1].Epoch < h.LeaderEpoch)
 	if r.lastBeganEpoch {
-		start := h.BaseOffset
 		if r.end < 0 { // the first epoch also covers earlier records that compaction removed
 			start = min(start, logBase)
 		}
