@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -13,6 +14,7 @@ import (
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/integrity/verification"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 	"tidemark/vfs"
 )
 
@@ -145,7 +147,7 @@ func (m *corruptionModel) afterStart(durable int64, segments []int64) error {
 	}
 	looksTorn := m.looksTorn(end, segments)
 	for offset := end; offset < m.end; offset++ {
-		if !m.bad[offset] && !looksTorn {
+		if !m.bad[offset] && !(looksTorn && m.isInCutFile(offset)) {
 			return fmt.Errorf("the log ends at %d, and the good record at %d is lost", end, offset)
 		}
 		delete(m.bad, offset)
@@ -154,6 +156,14 @@ func (m *corruptionModel) afterStart(durable int64, segments []int64) error {
 	m.end = end
 	m.point = m.log.RecoveryPoint() // as written when all logs are loaded
 	return nil
+}
+
+// isInCutFile reports whether recovery has saved the intact batch of an offset.
+func (m *corruptionModel) isInCutFile(offset int64) bool {
+	return slices.ContainsFunc(must.Value(m.mem.ReadDir(testDir)), func(e fs.DirEntry) bool {
+		return strings.HasPrefix(e.Name(), "cut-") &&
+			positionOf(must.Value(vfs.ReadFile(m.mem, filepath.Join(testDir, e.Name()))), offset) >= 0
+	})
 }
 
 // looksTorn reports whether the batch at an offset has a corrupt length and is followed only by bad batches in its
