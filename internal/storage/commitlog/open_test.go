@@ -170,11 +170,13 @@ func TestReplicaFetchesMissingSegmentsAgain(t *testing.T) {
 
 // Only a .cleaned file shows that the .swap files after it belong to a replacement that was never committed.
 func TestPowerLossDuringCleanupCommitsNoReplacement(t *testing.T) {
-	r, want := stoppedReplica(t), newReplica(t, 15).state()
-	must.Succeed(t, vfs.WriteFileAtomic(r.mem, segmentPath(4, layout.Log+segment.CleanedSuffix), leaderBatch(t, 6)))
-	must.Succeed(t, vfs.WriteFileAtomic(r.mem, segmentPath(7, layout.Log+segment.SwapSuffix), leaderBatch(t, 10)))
-	r.opened()
-	for seed := range uint64(16) {
-		r.afterPowerLoss(seed, 0.5).opened().wantState(want)
-	}
+	eachDeployment(t, func(t *testing.T, d deployment) {
+		r, want := d.stopped(t), d.stopped(t).opened().state()
+		must.Succeed(t, vfs.WriteFileAtomic(r.mem, segmentPath(4, layout.Log+segment.CleanedSuffix), leaderBatch(t, 6)))
+		must.Succeed(t, vfs.WriteFileAtomic(r.mem, segmentPath(7, layout.Log+segment.SwapSuffix), leaderBatch(t, 10)))
+		r.opened()
+		for seed := range uint64(16) {
+			r.afterPowerLoss(seed, 0.5).opened().wantState(want)
+		}
+	})
 }

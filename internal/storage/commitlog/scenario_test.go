@@ -431,21 +431,22 @@ func (w *testLog) readAround() ([]row, error) {
 
 // TestCrashes cuts the power after every step, with several chances for what was not synced.
 func TestCrashes(t *testing.T) {
-	for name, commands := range scripts(t) {
-		t.Run(name, func(t *testing.T) {
-			for seed := range uint64(6) {
-				for _, keep := range []float64{0, 0.5, 1} {
-					crashEverywhere(t, commands, seed, keep)
+	eachDeployment(t, func(t *testing.T, d deployment) {
+		for name, commands := range scripts(t) {
+			t.Run(name, func(t *testing.T) {
+				for seed := range uint64(6) {
+					for _, keep := range []float64{0, 0.5, 1} {
+						crashEverywhere(t, d.apply(newTestLog(t, smallConfig())), commands, seed, keep)
+					}
 				}
-			}
-		})
-	}
+			})
+		}
+	})
 }
 
-func crashEverywhere(t *testing.T, commands []command, seed uint64, keep float64) {
+func crashEverywhere(t *testing.T, w *testLog, commands []command, seed uint64, keep float64) {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(seed, 1))
-	w := newTestLog(t, smallConfig())
 	for i, c := range commands {
 		_, _ = w.run(c) // TestScenarios looks at the outcome
 		durable := w.log.RecoveryPoint()

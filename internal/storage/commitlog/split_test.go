@@ -198,38 +198,40 @@ func TestSplitKeepsTransactions(t *testing.T) {
 // TestSplitSurvivesFailures lets every call of the disk fail in turn while a segment is split, and cuts the power
 // there: the next startup has every record.
 func TestSplitSurvivesFailures(t *testing.T) {
-	for _, offsets := range trial.Sample(2, [][]int64{{57, 58, 5_000_000_000, 5_000_000_007}, farOffsets}) {
-		var w *testLog
-		fresh := func() vfs.FS {
-			w = wideLog(t, offsets, true)
-			syncAll(t, w)
-			return w.mem
-		}
-		runs := uint64(0)
-		faultfs.EachFailure(t, fresh, func(fsys vfs.FS) error {
-			runs++
-			w.fs = fsys
-			err := w.open()
-			if err == nil {
-				err = w.log.Abandon()
+	eachDeployment(t, func(t *testing.T, d deployment) {
+		for _, offsets := range trial.Sample(2, [][]int64{{57, 58, 5_000_000_000, 5_000_000_007}, farOffsets}) {
+			var w *testLog
+			fresh := func() vfs.FS {
+				w = d.apply(wideLog(t, offsets, true))
+				syncAll(t, w)
+				return w.mem
 			}
-			for i, keep := range trial.Sample(6, []float64{0, 0.5, 0.5, 0.5, 0.5, 1}) {
-				after := w.crash(rand.New(rand.NewPCG(runs, uint64(i))), keep)
-				must.Succeed(t, after.open())
-				if cerr := after.check(); cerr != nil {
-					t.Fatalf("run %d, keep %g, after %v: %v", runs, keep, err, cerr)
+			runs := uint64(0)
+			faultfs.EachFailure(t, fresh, func(fsys vfs.FS) error {
+				runs++
+				w.fs = fsys
+				err := w.open()
+				if err == nil {
+					err = w.log.Abandon()
 				}
-				must.Succeed(t, after.close())
-				must.Succeed(t, after.open())
-				must.Succeed(t, after.check())
-				must.Succeed(t, after.log.Abandon())
+				for i, keep := range trial.Sample(6, []float64{0, 0.5, 0.5, 0.5, 0.5, 1}) {
+					after := w.crash(rand.New(rand.NewPCG(runs, uint64(i))), keep)
+					must.Succeed(t, after.open())
+					if cerr := after.check(); cerr != nil {
+						t.Fatalf("run %d, keep %g, after %v: %v", runs, keep, err, cerr)
+					}
+					must.Succeed(t, after.close())
+					must.Succeed(t, after.open())
+					must.Succeed(t, after.check())
+					must.Succeed(t, after.log.Abandon())
+				}
+				return err
+			})
+			if runs < 30 {
+				t.Errorf("only %d runs", runs)
 			}
-			return err
-		})
-		if runs < 30 {
-			t.Errorf("only %d runs", runs)
 		}
-	}
+	})
 }
 
 // syncAll makes durable what a test has written.

@@ -13,22 +13,26 @@ import (
 // TestCrashesAtEverySync cuts the power before every call that makes something durable or gives a file another name,
 // wherever in a step that is: what was durable by then is there, and the log opens.
 func TestCrashesAtEverySync(t *testing.T) {
-	for name, commands := range scripts(t) {
-		t.Run(name, func(t *testing.T) {
-			for seed, keep := range []float64{0, 0.5, 1} {
-				crashAtSyncs(t, newTestLog(t, smallConfig()), commands, uint64(seed), keep)
-			}
-		})
-	}
+	eachDeployment(t, func(t *testing.T, d deployment) {
+		for name, commands := range scripts(t) {
+			t.Run(name, func(t *testing.T) {
+				for seed, keep := range []float64{0, 0.5, 1} {
+					crashAtSyncs(t, d.apply(newTestLog(t, smallConfig())), commands, uint64(seed), keep)
+				}
+			})
+		}
+	})
 }
 
 // TestCrashesWhereAllIsSyncedTogether is the same where flushes sync the file system and not each file.
 func TestCrashesWhereAllIsSyncedTogether(t *testing.T) {
-	for seed, keep := range []float64{0, 0.5, 1} {
-		w := newTestLog(t, smallConfig())
-		w.many = 1
-		crashAtSyncs(t, w, script, uint64(seed), keep)
-	}
+	eachDeployment(t, func(t *testing.T, d deployment) {
+		for seed, keep := range []float64{0, 0.5, 1} {
+			w := d.apply(newTestLog(t, smallConfig()))
+			w.many = 1
+			crashAtSyncs(t, w, script, uint64(seed), keep)
+		}
+	})
 }
 
 func crashAtSyncs(t *testing.T, w *testLog, commands []command, seed uint64, keep float64) {
@@ -63,9 +67,9 @@ func crashAtSyncs(t *testing.T, w *testLog, commands []command, seed uint64, kee
 // written may be there.
 func (w *testLog) crashNow(rng *rand.Rand, keep float64, step command) error {
 	after := w.crash(rng, keep)
-	durable := int64(0)
+	var start, durable int64
 	if w.log != nil {
-		durable = w.log.RecoveryPoint()
+		start, durable = w.log.StartOffset(), w.log.RecoveryPoint()
 		after.start = max(w.start, min(w.log.StartOffset(), durable))
 	}
 	if step.name == "truncate" {
@@ -76,10 +80,14 @@ func (w *testLog) crashNow(rng *rand.Rand, keep float64, step command) error {
 		return fmt.Errorf("open: %w", err)
 	}
 	defer func() { _ = after.log.Abandon() }()
-	if lost := after.visible(after.log.EndOffset(), durable); len(lost) > 0 {
+	// No flush covers the records that retention is deleting.
+	if lost := after.visible(max(after.log.EndOffset(), start), durable); len(lost) > 0 {
 		return fmt.Errorf("what was durable is lost: %v", lost)
 	}
 	got, err := readAll(after.log)
+	if step.name == "truncate" && w.replicated { // its manifest lists the torn bytes as synced, so they await a repair
+		got, err = after.readAround()
+	}
 	if err != nil {
 		return err
 	}
