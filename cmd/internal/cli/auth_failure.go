@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/internal/security/clientconn"
 	"tidemark/internal/security/keystore"
 )
 
@@ -45,6 +46,9 @@ func AuthFailure(err error) *Failure {
 
 // brokerFailure returns the failure of an error code with the text that the broker sent, if any.
 func brokerFailure(err error, code *kerr.Error) *Failure {
+	if refused, ok := errors.AsType[*clientconn.LoginError](err); ok {
+		return APIFailure(code.Code, &refused.Message)
+	}
 	if _, text, found := strings.Cut(err.Error(), code.Error()+": "); found {
 		return APIFailure(code.Code, &text)
 	}

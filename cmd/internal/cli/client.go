@@ -48,6 +48,7 @@ type clusterClient struct {
 	client      *kgo.Client
 	seeds       []string
 	connOptions []kgo.Opt // for a [Conn]
+	dial        dialFunc  // opens a connection with TLS, if that is configured, and without failover
 }
 
 func newClient(env *Env, kind ClientKind, settings Properties, more ...kgo.Opt) (clusterClient, error) {
@@ -91,13 +92,14 @@ func (d Destination) newClient(more []kgo.Opt, hooks ...kgo.Hook) (c clusterClie
 	// Each new client writes to its list of codecs, so those that are created concurrently must not share one.
 	c.connOptions = append(c.connOptions, kgo.ProducerBatchCompression())
 	options = append(options, kgo.WithHooks(hooks...))
+	idle, err := kgo.NewClient(c.connOptions...) // the library reveals its dialer only through a client
+	if err != nil {
+		return c, err
+	}
+	defer idle.Close()
+	c.dial = idle.OptValue(kgo.Dialer).(dialFunc)
 	if !d.Controllers { // a controllerClient chooses its node itself
-		idle, err := kgo.NewClient(c.connOptions...) // the library reveals its dialer only through a client
-		if err != nil {
-			return c, err
-		}
-		defer idle.Close()
-		options = append(options, newFailover(c.seeds, idle.OptValue(kgo.Dialer).(dialFunc), c.connOptions).options()...)
+		options = append(options, newFailover(c.seeds, c.dial, c.connOptions).options()...)
 	}
 	c.client, err = kgo.NewClient(options...)
 	return c, err

@@ -88,6 +88,9 @@ func (a *Admin) Classify(err error) error {
 	return a.classify(err, "", nil)
 }
 
+var errNewConnectionClosed = errors.New("the broker closed the new connection; it may be at a limit such as " +
+	"max.connections.per.ip")
+
 // classify names the broker and the request in its message, unless broker is empty.
 func (a *Admin) classify(err error, broker string, request kmsg.Request) error {
 	if err == nil || errors.As(err, new(markedError)) {
@@ -108,7 +111,7 @@ func (a *Admin) classify(err error, broker string, request kmsg.Request) error {
 		return err
 	case a.env.logins.worked.Load() && errors.As(err, new(*kgo.ErrFirstReadEOF)):
 		// The library's message blames TLS or SASL, but these settings have worked.
-		err = errors.New("the broker closed the new connection; it may be at a limit such as max.connections.per.ip")
+		err = errNewConnectionClosed
 	}
 	return Temporary(fmt.Errorf("%w: %w", noResponse, err))
 }

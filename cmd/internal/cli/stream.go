@@ -2,35 +2,35 @@ package cli
 
 import (
 	"bufio"
+	"cmp"
 	"context"
-	"encoding/binary"
-	"errors"
-	"fmt"
-	"io"
 	"net"
-	"slices"
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+	"github.com/twmb/franz-go/pkg/sasl"
 
+	"tidemark/internal/base/await"
 	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/security/clientconn"
 )
 
 // maxStreamResponse is far above the size of a Produce response.
 const maxStreamResponse = 16 << 20
 
-// A Stream sends many small requests of one API to one broker. The client library only connects and logs in: it would
-// not keep the requests in order, would replace a failed connection unnoticed, and needs a system call and two
-// goroutines for each request. A Stream fails for good, also when the broker ends its SASL session.
+// A Stream sends many small requests of one API to one broker. It does not use the client library, which would not keep
+// the requests in order, would replace a failed connection unnoticed, and needs a system call and two goroutines for
+// each request. A Stream fails for good.
 //
-// One goroutine may call Add and Flush while another calls Receive. Errors are not classified.
+// One goroutine may call Add, Flush and KeepSession while another calls Receive, once for each request that has been
+// added. Errors are not classified.
 type Stream struct {
 	conn      net.Conn
+	session   clientconn.Session
 	version   int16
 	tidemark  bool
 	formatter *kmsg.RequestFormatter
@@ -40,77 +40,82 @@ type Stream struct {
 	added  int32 // the correlation id of the next request
 
 	reader   *bufio.Reader
-	received int32         // the correlation id of the next response
+	received atomic.Int32  // the correlation id of the next response
+	progress await.Signal  // raised after each response
 	throttle time.Duration // for how long the broker ignores the connection after its last response
 }
 
-// keptConn outlives the client that has dialed it.
-type keptConn struct {
-	net.Conn
-	kept atomic.Bool
-}
-
-func (c *keptConn) Close() error {
-	if c.kept.Load() {
-		return nil
-	}
-	return c.Conn.Close()
-}
-
-// SetDeadline is how a client that closes interrupts its connections. It may do so after its Close has returned.
-func (c *keptConn) SetDeadline(t time.Time) error {
-	if c.kept.Load() {
-		return nil
-	}
-	return c.Conn.SetDeadline(t)
-}
-
-// NewStream connects with the admin's settings. The caller closes the result.
+// NewStream connects and logs in with the admin's settings. The caller closes the result.
 func (a *Admin) NewStream(ctx context.Context, address string, key kmsg.Key) (*Stream, error) {
-	idle, err := kgo.NewClient(a.connOptions...) // the library reveals its dialer only through a client
+	conn, err := a.dial(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
-	dial := idle.OptValue(kgo.Dialer).(dialFunc)
-	idle.Close()
-	var dialed atomic.Pointer[keptConn]
-	login, err := newConn(append(slices.Clip(a.connOptions),
-		kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
-			conn, err := dial(ctx, network, address)
-			if err != nil {
-				return nil, err
-			}
-			kept := &keptConn{Conn: conn}
-			dialed.Store(kept)
-			return kept, nil
-		})), address)
-	if err != nil {
-		return nil, err
-	}
-	defer login.Close()
-	offered, err := offeredVersions(ctx, login)
-	if err != nil {
-		return nil, err
-	}
-	version, err := a.commonVersion(offered, key)
-	if err != nil {
-		return nil, err
-	}
-	kept := dialed.Load()
-	kept.kept.Store(true)
 	id, _ := a.client.OptValue(kgo.ClientID).(string)
-	return &Stream{conn: kept.Conn, version: version, formatter: kmsg.NewRequestFormatter(kmsg.FormatterClientID(id)),
-		timeout: a.attempt, reader: bufio.NewReader(kept.Conn), tidemark: offered.HasKey(protocol.KeyFindRanges)}, nil
+	s := &Stream{conn: conn, formatter: kmsg.NewRequestFormatter(kmsg.FormatterClientID(id)), timeout: a.attempt,
+		reader: bufio.NewReader(conn), progress: await.NewSignal()}
+	s.session = clientconn.Session{Exchange: s.exchange, Address: address, Clock: time.Now}
+	if mechanisms, _ := a.client.OptValue(kgo.SASL).([]sasl.Mechanism); len(mechanisms) > 0 {
+		s.session.SASL = mechanisms[0]
+	}
+	offered, err := s.open(ctx)
+	if err == nil {
+		s.tidemark = offered.HasKey(protocol.KeyFindRanges)
+		s.version, err = a.commonVersion(offered, key)
+	}
+	if err != nil {
+		s.Close()
+		return nil, err
+	}
+	return s, nil
 }
 
-// offeredVersions uses the software name to which Tidemark reveals one of its own APIs.
-func offeredVersions(ctx context.Context, conn *Conn) (*kversion.Versions, error) {
-	request := &kmsg.ApiVersionsRequest{ClientSoftwareName: protocol.SearchSoftware, ClientSoftwareVersion: Version}
-	response, err := Try[*kmsg.ApiVersionsResponse](ctx, conn, request)
+// open logs in, and returns the versions that the broker offers.
+func (s *Stream) open(ctx context.Context) (*kversion.Versions, error) {
+	if err := s.session.AskVersions(ctx); isRejectedConnection(err) {
+		return nil, errNewConnectionClosed // the admin's own connections have shown that the settings work
+	} else if err != nil {
+		return nil, err
+	}
+	if err := s.session.Login(ctx); err != nil {
+		return nil, err
+	}
+	// Tidemark reveals one of its own APIs to this software name, which the first request could not carry.
+	response, err := s.session.Request(ctx,
+		&kmsg.ApiVersionsRequest{ClientSoftwareName: protocol.SearchSoftware, ClientSoftwareVersion: Version})
 	if err != nil {
 		return nil, err
 	}
-	return kversion.FromApiVersionsResponse(response), kerr.ErrorForCode(response.ErrorCode)
+	offered := response.(*kmsg.ApiVersionsResponse)
+	return kversion.FromApiVersionsResponse(offered), kerr.ErrorForCode(offered.ErrorCode)
+}
+
+// exchange sends a request of the session. No other request may be in flight.
+func (s *Stream) exchange(ctx context.Context, request kmsg.Request) (kmsg.Response, error) {
+	defer context.AfterFunc(ctx, s.Close)()
+	s.encode(request)
+	if err := s.flush(time.Now().Add(s.timeout + s.throttle)); err != nil {
+		return nil, cmp.Or(ctx.Err(), err)
+	}
+	response := request.ResponseKind()
+	if err := s.receive(response, 0); err != nil {
+		return nil, cmp.Or(ctx.Err(), err)
+	}
+	return response, nil
+}
+
+// KeepSession logs in again if the SASL session is about to expire, or has expired. It first waits for all responses,
+// so the caller must have flushed its requests, and must cancel ctx if Receive fails.
+func (s *Stream) KeepSession(ctx context.Context) error {
+	if !s.session.MustReauthenticate() {
+		return nil
+	}
+	for s.received.Load() != s.added {
+		if !s.progress.Wait(ctx, time.Hour) {
+			return ctx.Err()
+		}
+	}
+	return s.session.Login(ctx)
 }
 
 // commonVersion returns the highest version of an API that both sides support.
@@ -135,15 +140,21 @@ func (s *Stream) Close() { s.conn.Close() }
 // Add encodes a request for the next Flush, and returns the number of bytes that are waiting.
 func (s *Stream) Add(request kmsg.Request) int {
 	request.SetVersion(s.version)
-	// The formatter needs an empty slice, and this one usually lets it write in place.
-	s.unsent = append(s.unsent, s.formatter.AppendRequest(s.unsent[len(s.unsent):], request, s.added)...)
-	s.added++
+	s.encode(request)
 	return len(s.unsent)
 }
 
+func (s *Stream) encode(request kmsg.Request) {
+	// The formatter needs an empty slice, and this one usually lets it write in place.
+	s.unsent = append(s.unsent, s.formatter.AppendRequest(s.unsent[len(s.unsent):], request, s.added)...)
+	s.added++
+}
+
 // Flush writes the requests that Add has encoded. It has no timeout, because that of Receive also covers the request.
-func (s *Stream) Flush() error {
-	if err := s.conn.SetWriteDeadline(time.Time{}); err != nil {
+func (s *Stream) Flush() error { return s.flush(time.Time{}) }
+
+func (s *Stream) flush(deadline time.Time) error {
+	if err := s.conn.SetWriteDeadline(deadline); err != nil {
 		return err
 	}
 	_, err := s.conn.Write(s.unsent)
@@ -153,35 +164,26 @@ func (s *Stream) Flush() error {
 
 // Receive decodes the next response. It waits for request.timeout.ms, plus the time that the request allows the broker.
 func (s *Stream) Receive(response kmsg.Response, brokerTime time.Duration) error {
+	response.SetVersion(s.version)
+	return s.receive(response, brokerTime)
+}
+
+func (s *Stream) receive(response kmsg.Response, brokerTime time.Duration) error {
 	if err := s.conn.SetReadDeadline(time.Now().Add(s.timeout + s.throttle + brokerTime)); err != nil {
 		return err
 	}
-	var prefix [4]byte
-	if _, err := io.ReadFull(s.reader, prefix[:]); err != nil {
+	frame, err := clientconn.ReadFrame(s.reader, s.received.Load(), maxStreamResponse, clientconn.NewFrame)
+	if err != nil {
 		return err
 	}
-	size := binary.BigEndian.Uint32(prefix[:])
-	if size > maxStreamResponse {
-		return fmt.Errorf("a response has %d bytes", size)
-	}
-	frame := kbin.Reader{Src: make([]byte, size)}
-	if _, err := io.ReadFull(s.reader, frame.Src); err != nil {
-		return err
-	}
-	if frame.Int32() != s.received {
-		return errors.New("a response has the wrong correlation id")
-	}
-	s.received++
-	response.SetVersion(s.version)
-	if response.IsFlexible() {
-		kmsg.SkipTags(&frame)
-	}
-	if err := response.ReadFrom(frame.Src); err != nil {
+	if err := clientconn.Decode(frame, response); err != nil {
 		return err
 	}
 	if throttled, ok := response.(kmsg.ThrottleResponse); ok {
 		ms, _ := throttled.Throttle()
 		s.throttle = time.Duration(ms) * time.Millisecond
 	}
+	s.received.Add(1) // last, because KeepSession may then use the reader
+	s.progress.Raise()
 	return nil
 }

@@ -135,7 +135,7 @@ func (c *Conn) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	reusable := c.socket != nil && c.socket.reusable()
-	if reusable && !c.socket.mustReauthenticate() {
+	if reusable && !c.socket.session.MustReauthenticate() {
 		return nil
 	}
 	ctx, cancel := await.WithLifetime(ctx, c.life)
@@ -153,7 +153,7 @@ func (c *Conn) prepare(ctx context.Context) (err error) {
 	c.socket.timeout = c.timeout
 	c.socket.unused = true
 	c.unwatch = context.AfterFunc(c.life, c.socket.close)
-	c.versions.Store(&c.socket.versions)
+	c.versions.Store(&c.socket.session.Versions)
 	return nil
 }
 

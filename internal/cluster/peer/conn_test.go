@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"bufio"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -279,13 +278,6 @@ func TestTLS(t *testing.T) {
 	}
 	if err := try(nil); err == nil || !strings.Contains(err.Error(), "security protocol") {
 		t.Errorf("without TLS: %v", err)
-	}
-}
-
-func TestResponseOfAnotherProtocol(t *testing.T) {
-	s := socket{correlationID: 1, reader: bufio.NewReader(strings.NewReader("HTTP/1.1 400 Bad Request"))}
-	if _, err := s.readFrame(nil); err == nil || !strings.Contains(err.Error(), `"HTTP/1.1"`) {
-		t.Error(err)
 	}
 }
 

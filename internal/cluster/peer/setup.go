@@ -12,6 +12,7 @@ import (
 
 	"tidemark/internal/base/await"
 	"tidemark/internal/base/network"
+	"tidemark/internal/security/clientconn"
 )
 
 // setup opens one socket on its own goroutine, so that it can outlast the request that started it. Its owner must
@@ -134,11 +135,11 @@ func (e lateResponse) Unwrap() error { return e.error }
 func (s *socket) firstRoundTrip(ctx context.Context, request []byte) ([]byte, error) {
 	s.unused = false
 	if _, limited := ctx.Deadline(); !limited || ctx.Err() != nil {
-		return s.roundTrip(ctx, request, newFrame)
+		return s.roundTrip(ctx, request, clientconn.NewFrame)
 	}
 	var frame []byte
 	last := runSetup(func(ctx context.Context, _ func()) (_ *socket, err error) {
-		if frame, err = s.roundTrip(ctx, request, newFrame); err != nil {
+		if frame, err = s.roundTrip(ctx, request, clientconn.NewFrame); err != nil {
 			s.close()
 			return nil, err
 		}
@@ -196,7 +197,7 @@ func (s *setup) finished() bool {
 
 // usable reports whether a setup that finished some time ago can still take a request.
 func (s *setup) usable() bool {
-	return s.err == nil && s.socket.reusable() && !s.socket.mustReauthenticate()
+	return s.err == nil && s.socket.reusable() && !s.socket.session.MustReauthenticate()
 }
 
 // discard ends the setup and closes its socket. s may be nil.

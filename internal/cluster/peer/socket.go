@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"crypto/tls"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -16,13 +15,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/base/network"
-	"tidemark/internal/kafka/protocol"
+	"tidemark/internal/security/clientconn"
 )
 
 // socket is one network connection. It cannot be used after an error.
 type socket struct {
 	*Dialer
-	address string
+	session clientconn.Session
 	timeout time.Duration
 	timer   *time.Timer // closes the socket after timeout; runs only during limit
 	// progress is called whenever I/O has succeeded. It is nil once the socket has been set up.
@@ -36,24 +35,23 @@ type socket struct {
 	scratch [512]byte // holds most requests
 
 	correlationID int32
-	versions      []protocol.Range // API versions of the other node
 	used          time.Time
 	// established is set once a caller's request has succeeded. ApiVersions does not count, because a SASL listener
 	// serves it before authentication.
 	established bool
-	unused      bool      // the socket has been set up for the current request; see firstRoundTrip
-	renewal     time.Time // when to reauthenticate; zero if the session never expires
+	unused      bool // the socket has been set up for the current request; see firstRoundTrip
 }
 
 // open performs the TLS handshake, requests the node's API versions, and authenticates. Only ctx limits it, and the
 // caller must set the timeout of the result.
 func (d *Dialer) open(ctx context.Context, tcp net.Conn, address string, progress func()) (*socket, error) {
 	network.SetBuffers(tcp, 0, d.ReceiveBufferBytes)
-	s := &socket{Dialer: d, address: address, timeout: math.MaxInt64, progress: progress, tcp: tcp, stream: tcp,
+	s := &socket{Dialer: d, timeout: math.MaxInt64, progress: progress, tcp: tcp, stream: tcp,
 		reader: bufio.NewReader(tcp), format: kmsg.NewRequestFormatter(kmsg.FormatterClientID(d.ClientID))}
+	s.session = clientconn.Session{Exchange: s.exchange, Address: address, SASL: d.SASL, Clock: d.Clock}
 	s.timer = time.AfterFunc(s.timeout, s.close)
 	defer s.timer.Stop()
-	for _, step := range []func(context.Context) error{s.encrypt, s.askVersions, s.login} {
+	for _, step := range []func(context.Context) error{s.encrypt, s.session.AskVersions, s.login} {
 		if err := step(ctx); err != nil {
 			s.close()
 			return nil, err
@@ -92,7 +90,7 @@ func (s *socket) encrypt(ctx context.Context) error {
 	if s.TLS == nil {
 		return nil
 	}
-	host, _, _ := net.SplitHostPort(s.address) // cannot fail after a successful dial
+	host, _, _ := net.SplitHostPort(s.session.Address) // cannot fail after a successful dial
 	conn := tls.Client(s.tcp, s.TLS(host))
 	s.stream = conn
 	s.reader.Reset(conn)
@@ -125,10 +123,8 @@ func (s *socket) limit(ctx context.Context, run func() error) error {
 
 // exchange sends a request without changing its version, and returns the response.
 func (s *socket) exchange(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	return s.exchangeInto(ctx, req, newFrame)
+	return s.exchangeInto(ctx, req, clientconn.NewFrame)
 }
-
-func newFrame(size int) []byte { return make([]byte, size) }
 
 func (s *socket) exchangeInto(ctx context.Context, req kmsg.Request, allocate func(int) []byte) (kmsg.Response, error) {
 	dropNewerTags(req)
@@ -145,12 +141,8 @@ func (s *socket) exchangeInto(ctx context.Context, req kmsg.Request, allocate fu
 		return nil, err
 	}
 	resp := req.ResponseKind()
-	body, err := protocol.ResponseBody(frame, req.Key(), req.GetVersion())
-	if err == nil {
-		err = resp.ReadFrom(body)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("decode the response: %w", err)
+	if err := clientconn.Decode(frame, resp); err != nil {
+		return nil, err
 	}
 	return resp, nil
 }
@@ -159,30 +151,12 @@ func (s *socket) exchangeInto(ctx context.Context, req kmsg.Request, allocate fu
 func (s *socket) roundTrip(ctx context.Context, request []byte, allocate func(int) []byte) (frame []byte, err error) {
 	err = s.limit(ctx, func() (err error) {
 		if _, err = s.stream.Write(request); err == nil {
-			frame, err = s.readFrame(allocate)
+			frame, err = clientconn.ReadFrame(s.reader, s.correlationID, math.MaxInt32, allocate)
 		}
 		return err
 	})
 	if err == nil {
 		s.used = s.Clock()
 	}
-	return frame, err
-}
-
-// readFrame reads one response. It checks the correlation id before allocating, because the first bytes of another
-// protocol would look like a huge size.
-func (s *socket) readFrame(allocate func(int) []byte) ([]byte, error) {
-	var head [8]byte
-	if _, err := io.ReadFull(s.reader, head[:]); err != nil {
-		return nil, err
-	}
-	size := int32(binary.BigEndian.Uint32(head[:]))
-	id := int32(binary.BigEndian.Uint32(head[4:]))
-	if size < 4 || id != s.correlationID {
-		return nil, fmt.Errorf("the reply begins with %q and is not a Kafka response to this request; check the port "+
-			"and the listener's security protocol", head[:])
-	}
-	frame := allocate(int(size))
-	_, err := io.ReadFull(s.reader, frame[copy(frame, head[4:]):])
 	return frame, err
 }

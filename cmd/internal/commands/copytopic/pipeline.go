@@ -132,6 +132,9 @@ func (l *pipeline) dispatch(address string) error {
 		acks = -1
 	}
 	for !l.broken() {
+		if err := stream.KeepSession(l.ctx); err != nil {
+			return err
+		}
 		unsent := 0
 		for n := 0; unsent < flushBytes && n < maxInFlight; n++ { // more would wait for their own responses
 			parts := l.fill(request, acks)
