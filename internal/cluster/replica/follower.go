@@ -13,13 +13,14 @@ var errOutdated = errors.New("the response is out of date")
 type fetchPosition struct {
 	leaderEpoch     int32
 	start, end      int64
-	acknowledgedEnd int64         // see Partition.acknowledgedEnd
-	loadedEnd       int64         // see expiryState.loadedEnd
-	uncleanEpoch    int32         // see metadata.Partition
-	durableStart    int64         // sent as the log start offset, because the leader relies on it to acknowledge DeleteRecords
-	lastEpoch       int32         // NoEpoch if the log has none
-	phase           followerPhase // while backfilling, end is not the log end, but the next offset of a missing range
+	acknowledgedEnd int64 // see Partition.acknowledgedEnd
+	loadedEnd       int64 // see expiryState.loadedEnd
+	uncleanEpoch    int32 // see metadata.Partition
+	durableStart    int64 // sent as the log start offset, because the leader relies on it to acknowledge DeleteRecords
+	lastEpoch       int32 // NoEpoch if the log has none
 	tiered          bool
+	// In the phase backfilling, end is not the log end, but the next offset of a missing range.
+	phase followerPhase
 }
 
 // fetchPosition returns false if the partition is offline, is withdrawn, or is not a follower in that leader
