@@ -57,6 +57,7 @@ func (d disk) clone() disk { return d.afterPowerLoss(0, 1) }
 // interrupt ends a tool at each of its changes in turn, by a kill and by a power loss. It passes the disk to between,
 // runs the tool again, and passes the disk to after. Only a run with a larger scale tries every change.
 func interrupt(t *testing.T, start disk, run tool, between, after func(disk)) {
+	start.clone().applyDurably(t, run)
 	samples, changes := int64(25), new(atomic.Int64)
 	if testing.Short() {
 		samples = 3

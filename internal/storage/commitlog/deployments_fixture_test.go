@@ -27,9 +27,16 @@ func (d deployment) apply(w *testLog) *testLog {
 	return w
 }
 
+// opened is like newReplica.
+func (d deployment) opened(t *testing.T, end int64) *replicaLog {
+	r := (&replicaLog{testLog: d.apply(newTestLog(t, smallConfig())), leader: leaderBatch}).clone(t).opened()
+	must.Succeed(t, r.fetchTo(end))
+	return r
+}
+
 // stopped is like stoppedReplica.
 func (d deployment) stopped(t *testing.T) *replicaLog {
-	r := (&replicaLog{testLog: d.apply(newTestLog(t, smallConfig())), leader: leaderBatch}).clone(t).opened()
-	must.Succeed(t, r.fetchTo(15), r.close())
+	r := d.opened(t, 15)
+	must.Succeed(t, r.close())
 	return r
 }

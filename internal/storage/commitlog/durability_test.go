@@ -106,9 +106,11 @@ func TestCopyIsIncompleteWithoutItsLeaderEpochs(t *testing.T) {
 
 // A flush syncs the directory only for a new segment, not for a new snapshot or transaction index.
 func TestCopyThatWasFlushedEarlyIsDurableWhenComplete(t *testing.T) {
-	original, r := newReplica(t, 15), newReplica(t, 13)
-	must.Succeed(t, errors.Join(r.log.Flush(), r.log.CompleteFuture(original.log)))
-	r.wantDurable()
+	eachDeployment(t, func(t *testing.T, d deployment) {
+		original, r := d.stopped(t).opened(), d.opened(t, 13)
+		must.Succeed(t, errors.Join(r.log.Flush(), r.log.CompleteFuture(original.log)))
+		r.wantDurable()
+	})
 }
 
 func TestNewFirstSegmentIsDurableBeforeLocalRetention(t *testing.T) {

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"errors"
 	"maps"
 	"math"
 	"math/rand/v2"
@@ -9,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 
+	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
@@ -74,4 +77,81 @@ func TestRepairStagesDerivedFilesInOrder(t *testing.T) {
 	if left := r.durableNames(segment.SwapSuffix); len(left) > 0 {
 		t.Errorf("a power loss brings %v back", left)
 	}
+}
+
+func TestCorrectedEpochsAreDurable(t *testing.T) {
+	r := newReplica(t, 6)
+	must.Succeed(t, r.log.CorrectRemoteEpochs([]checkpoint.EpochSpan{{Epoch: 0, From: 0, To: 4}}))
+	r.wantDurableEpochs("0\n2\n0 0\n1 4\n")
+}
+
+// After a clean shutdown, no recovery flushes the log.
+func TestOpenDurablyDropsTheEpochsOfDeletedRecords(t *testing.T) {
+	eachDeployment(t, func(t *testing.T, d deployment) {
+		r := d.stopped(t)
+		r.start = 10
+		r.opened().wantDurableEpochs(string(checkpoint.FormatEpochs(r.log.Epochs())))
+	})
+}
+
+func TestFlushStartSyncsADeletionThatAFullDiskLeftUnsynced(t *testing.T) {
+	eachDeployment(t, func(t *testing.T, d deployment) {
+		r := d.stopped(t).opened()
+		r.configure(func(c *Config) { c.RetentionBytes = 300 })
+		full := false
+		r.inject = func(op faultfs.Op, name string) error {
+			full = full || op == faultfs.Rename && strings.HasSuffix(name, layout.Log)
+			if full && op == faultfs.SyncDir {
+				return syscall.ENOSPC
+			}
+			return nil
+		}
+		if n, err := r.log.DeleteOldSegments(r.clock()); n == 0 || err != nil && !errors.Is(err, ErrDiskFull) {
+			t.Fatalf("%d segments were deleted: %v", n, err)
+		}
+		r.inject = nil
+		must.Succeed(t, r.log.FlushStart())
+		got, want := r.durableNames(layout.Log), namesEndingIn(files(t, r.mem, testDir), layout.Log)
+		if !slices.Equal(got, want) {
+			t.Errorf("durable segments %v, want %v", got, want)
+		}
+	})
+}
+
+func TestRebuiltSnapshotIsDurable(t *testing.T) {
+	eachDeployment(t, func(t *testing.T, d deployment) {
+		r := d.stopped(t).opened()
+		r.remove(layout.Snapshot, 8)
+		r.mem.SyncAll()
+		held := must.Value(r.log.Snapshot(logview.All))
+		defer held.Release()
+		must.Value(r.log.ProducerSnapshot(held, 2))
+		r.wantDurable()
+	})
+}
+
+// Without the mark, the next startup would trust the snapshots and indexes that have missed the marker.
+func TestUndecidedMarkIsDurableBeforeTheDerivedFiles(t *testing.T) {
+	eachDeployment(t, func(t *testing.T, d deployment) {
+		r := twoTransactions(t, 5, true, d.replicated)
+		d.apply(r.testLog)
+		corruptBatch(t, r.testLog, 4, 5, inRecord)
+		r.clean, r.point = false, 0
+		r.mem.SyncAll()
+		mark := layout.Undecided{From: 0, To: 6}.Name()
+		writes := 0
+		r.inject = func(op faultfs.Op, name string) error {
+			if _, err := r.mem.Stat(testDir + "/" + mark); err == nil && op == faultfs.WriteAt {
+				writes++
+				if len(r.durableNames(mark)) == 0 {
+					t.Errorf("%s is written before the mark is durable", name)
+				}
+			}
+			return nil
+		}
+		r.opened().inject = nil
+		if writes == 0 {
+			t.Errorf("nothing was written after the mark %s", mark)
+		}
+	})
 }

@@ -154,3 +154,13 @@ func TestSyncMakesAbortedTransactionsDurable(t *testing.T) {
 		t.Errorf("after a power loss: %v, %v", got, err)
 	}
 }
+
+func TestCreatedTxnIndexIsDurable(t *testing.T) {
+	disk := vfs.NewMem()
+	options := func(fsys vfs.FS) Options { return Options{Files: filecache.New(fsys, 1), Name: "/txn"} }
+	must.Value(CreateTxnIndex(options(disk), []AbortedTxn{{1, 0, 0, 1}}))
+	must.Succeed(t, disk.SyncDir("/"))
+	if got, err := OpenTxnIndex(options(disk.CrashClone(rand.New(rand.NewPCG(1, 1)), 0))).All(); len(got) != 1 {
+		t.Errorf("after a power loss: %v, %v", got, err)
+	}
+}

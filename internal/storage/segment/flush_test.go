@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/storage/format/layout"
 	"tidemark/test/harness/must"
+	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
 )
 
@@ -119,6 +120,9 @@ func TestCopiesAreDurableWithoutAFlush(t *testing.T) {
 	_, err := SaveCutFile(d.Mem, s.Log(), "/d/cut", 200, 600)
 	must.Succeed(t, err)
 	wantKept("cut", log[200:600])
+	must.Succeed(t, vfs.ReplaceFile(d.Mem, "/d/unsynced", []byte(log[:200]))) // as an interrupted attempt leaves it
+	must.Value(SaveCutFile(d.Mem, s.Log(), "/d/unsynced", 0, 200))
+	wantKept("unsynced", log[:200])
 	must.Succeed(t, errors.Join(s.CopyPart(Part{Base: 102, Pos: 200, End: 400}), d.SyncDir("/d")))
 	wantKept(layout.FileName(102, layout.Log+CleanedSuffix), log[200:400])
 }

@@ -185,6 +185,14 @@ func TestCrashDuringARebuildLeavesOldOrNewFiles(t *testing.T) {
 	d.afterPowerLoss().wantFiles(t, after)
 }
 
+// A rebuild of the transaction index would sync the directory too.
+func TestRebuiltOffsetIndexIsDurable(t *testing.T) {
+	intact := storedSegment(t, 200)
+	d := intact.with(t, layout.OffsetIndex, flip(15))
+	must.Succeed(t, rebuildAll(d.open()))
+	d.afterPowerLoss().wantFiles(t, intact.files(t))
+}
+
 func TestIndexesRebuiltDuringAnOutageAreCompletedAfterIt(t *testing.T) {
 	for name, rebuild := range map[string]func(*Segment){
 		"all":          func(s *Segment) { must.Succeed(t, rebuildAll(s)) },

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/catalog"
 	"tidemark/test/harness/eventually"
@@ -104,6 +105,28 @@ func TestAcknowledgedDeleteRecordsIsOnDiskAndInTheCatalog(t *testing.T) {
 		f.DeleteRecords(t, f.Events, 6)
 		f.Node.AwaitLog(t, "the catalog in object storage is not updated yet")
 		f.Server.Heal()
+	})
+}
+
+// The remote log metadata has permitted the deletion of local segments, although appends are not synced.
+func TestRemoteLogMetadataIsDurableBeforeItTakesEffect(t *testing.T) {
+	withRemoteRecords(t, func(t *testing.T, f *tierednode.Fixture) {
+		after := f.Node.FS.(*vfs.Mem).CrashClone(rand.New(rand.NewPCG(1, 1)), 0)
+		written := 0
+		for _, e := range must.Value(f.Node.FS.ReadDir(f.Node.Dir())) {
+			if !strings.HasPrefix(e.Name(), tier.MetadataTopic) {
+				continue
+			}
+			name := filepath.Join(f.Node.Dir(), e.Name(), layout.FileName(0, layout.Log))
+			want := must.Value(vfs.ReadFile(f.Node.FS, name))
+			written += len(want)
+			if got, _ := vfs.ReadFile(after, name); !slices.Equal(got, want) { // an empty segment may be missing
+				t.Errorf("%s has %d bytes after a power loss, want %d", name, len(got), len(want))
+			}
+		}
+		if written == 0 {
+			t.Error("there is no remote log metadata")
+		}
 	})
 }
 

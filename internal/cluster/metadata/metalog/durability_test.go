@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -265,4 +266,21 @@ func TestRecoveredBatchesAreSyncedBeforeTheNextAppend(t *testing.T) {
 		must.Value(s.Load(nil))
 		must.Succeed(t, s.Append(batchAt(t, s.EndOffset(), 1)), s.Abandon())
 	}
+}
+
+// A killed process has removed quorum-state without a sync.
+func TestRecoverMakesTheFilesThatItFindsDurable(t *testing.T) {
+	disk := newDisk(t)
+	c := loadCopy(t, disk, 1)
+	must.Succeed(t, c.Sync(), c.WriteState(testVote), c.Close(), disk.Remove(c.stateFile()))
+	var mu sync.Mutex
+	r := NewReplica(optionsOn(faultfs.Wrap(disk, faultfs.Func(func(op faultfs.Op, name string) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if _, err := afterPowerLoss(disk).Stat(c.stateFile()); err == nil && op == faultfs.Open {
+			t.Errorf("%s is opened while a power loss would bring quorum-state back", name)
+		}
+		return nil
+	}))))
+	must.Value(r.Recover(true, []int32{1, 2, 3}))
 }
