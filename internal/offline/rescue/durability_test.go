@@ -68,3 +68,11 @@ func TestErasureFromACutFileIsDurable(t *testing.T) {
 	check(t, err)
 	same(t, "the cut file has eve", false, strings.Contains(string(left), "eve"))
 }
+
+func TestEmptyReplacementOfAMissingPartitionIsDurable(t *testing.T) {
+	n := newSmallNode(t, "/a")
+	for _, f := range n.partitionDirs(t, func(f *partitionDir) bool { return f.Topic == "lost" && f.Partition == 1 }) {
+		check(t, n.fs.RemoveAll(f.path))
+	}
+	n.afterSync().applyDurably(t, undelete(UndeleteOptions{Partial: true}))
+}

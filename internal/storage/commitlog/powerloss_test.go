@@ -55,28 +55,70 @@ func namesEndingIn(files map[string]string, suffix string) []string {
 // Startup installs the staged snapshots and transaction indexes unless a .cleaned file exists. So they must not exist
 // before that file, and must all exist before it is renamed.
 func TestRepairStagesDerivedFilesInOrder(t *testing.T) {
-	r := withCorruptBatch(t, 3)
-	staged, committed := false, false
-	r.inject = func(op faultfs.Op, name string) error {
-		switch {
-		case op == faultfs.Open && strings.HasSuffix(name, segment.SwapSuffix+segment.DeletedSuffix):
-			staged = true
-			if len(r.durableNames(layout.Log+segment.CleanedSuffix)) == 0 {
-				t.Errorf("%s is written before a .cleaned log is durable", name)
+	eachDeployment(t, func(t *testing.T, d deployment) {
+		r := d.stopped(t).withCorruptBatch(3)
+		staged, committed := false, false
+		r.inject = func(op faultfs.Op, name string) error {
+			switch {
+			case op == faultfs.Open && strings.HasSuffix(name, segment.SwapSuffix+segment.DeletedSuffix):
+				staged = true
+				if len(r.durableNames(layout.Log+segment.CleanedSuffix)) == 0 {
+					t.Errorf("%s is written before a .cleaned log is durable", name)
+				}
+				if len(r.durableNames(layout.FileName(15, layout.Snapshot))) > 0 {
+					t.Errorf("%s is written before the wrong snapshot at the log end is durably removed", name)
+				}
+			case op == faultfs.Rename && strings.HasSuffix(name, segment.CleanedSuffix) && !committed:
+				committed = true
+				r.wantDurable("12.index", "12.timeindex") // of the active segment
 			}
-		case op == faultfs.Rename && strings.HasSuffix(name, segment.CleanedSuffix) && !committed:
-			committed = true
-			r.wantDurable("12.index", "12.timeindex") // of the active segment
+			return nil
 		}
-		return nil
-	}
-	must.Succeed(t, r.tryRepair())
-	if !staged || !committed {
-		t.Errorf("staged %t, committed %t", staged, committed)
-	}
-	if left := r.durableNames(segment.SwapSuffix); len(left) > 0 {
-		t.Errorf("a power loss brings %v back", left)
-	}
+		must.Succeed(t, r.tryRepair())
+		if !staged || !committed {
+			t.Errorf("staged %t, committed %t", staged, committed)
+		}
+		if left := r.durableNames(segment.SwapSuffix); len(left) > 0 {
+			t.Errorf("a power loss brings %v back", left)
+		}
+	})
+}
+
+// The leader epochs do not change, so no write of their checkpoint syncs the directory.
+func TestTruncationInAnUnflushedSegmentIsDurable(t *testing.T) {
+	eachDeployment(t, func(t *testing.T, d deployment) {
+		r := d.stopped(t).opened()
+		r.log.o.Background = func(func()) {}
+		must.Succeed(t, r.fetchTo(16), r.log.Flush(), r.fetchTo(18), r.log.TruncateTo(17))
+		r.wantDurable(layout.Snapshot, "12.index", "12.timeindex")
+	})
+}
+
+// The files that recovery writes next describe a log without that segment.
+func TestSegmentIsDurablySetAsideBeforeRecoveryWritesAnything(t *testing.T) {
+	eachDeployment(t, func(t *testing.T, d deployment) {
+		r := d.opened(t, 8)
+		r.log.o.Background = func(func()) {}
+		must.Succeed(t, r.log.Roll())
+		r.kill()
+		r.shorten(segmentPath(4, layout.Log), len(leaderBatch(t, 7))+5) // also loses the epoch of offset 6
+		r.mem.SyncAll()
+		r.point = 4
+		last, writes := layout.FileName(8, layout.Log), 0
+		r.inject = func(op faultfs.Op, name string) error {
+			if _, err := r.mem.Stat(testDir + "/" + last); err != nil && op == faultfs.WriteAt {
+				writes++
+				if len(r.durableNames(last)) > 0 {
+					t.Errorf("%s is written while a power loss would bring %s back", name, last)
+				}
+			}
+			return nil
+		}
+		r.opened().inject = nil
+		if writes == 0 {
+			t.Error("nothing was written after the segment was set aside")
+		}
+	})
 }
 
 func TestCorrectedEpochsAreDurable(t *testing.T) {

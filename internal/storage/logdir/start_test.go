@@ -96,6 +96,22 @@ func TestRecoveriesShareTheirSyncs(t *testing.T) {
 	}
 }
 
+// Without a leader epoch to drop, the recoveries write no checkpoint of the epochs.
+func TestSharedRecoveriesAreDurableWithoutNewEpochs(t *testing.T) {
+	mem, random := stoppedDisk(t, syncfsThreshold), rand.New(rand.NewPCG(1, 2))
+	for _, l := range openManager(t, testOptions(mem, &byHand{}, "/data")).Locate() {
+		appendIn(t, l.Log, "v", 0)
+	}
+	killed := mem.CrashClone(random, 1)
+	openManager(t, testOptions(killed, &byHand{}, "/data"))
+	durable := killed.CrashClone(random, 0)
+	for i := range syncfsThreshold {
+		if data, err := vfs.ReadFile(durable, fmt.Sprintf("/data/a-%d/%020d.snapshot", i, 2)); len(data) == 0 {
+			t.Errorf("partition %d has no durable snapshot (%v)", i, err)
+		}
+	}
+}
+
 // The first power loss takes a record, but not its leader epoch. A second one interrupts the shared recovery.
 func TestPowerLossDuringSharedRecoveries(t *testing.T) {
 	mem, random := stoppedDisk(t, syncfsThreshold), rand.New(rand.NewPCG(1, 2))
