@@ -5,7 +5,6 @@ SUITE     ?= quick
 PART      ?= $(PARTS)
 TESTFLAGS ?=
 FUZZTIME  ?= 30s
-SAMPLE    ?= 50
 SOAKTIME  ?= 1h
 CLASS     := .
 STAGE     := .
@@ -183,21 +182,8 @@ part-histories:
 	$(LIVE) -run 'TestKafkaAcceptsResults$$|TestShare(Groups$$|State|Delivery|GroupUnderKills)|TestStreamsGroup' \
 	  ./internal/offline/rescue ./test/compat/differential ./test/interop/clients ./test/interop/apps
 
-MUTATE = $(GO) run ./test/mutate -seed $(TIDEMARK_SEED) -sample $(SAMPLE) -group 64
-
-# The packages of the later commands are tested mostly through a higher package.
 part-mutants:
-	$(GO) run ./test/mutate -planted
-	$(MUTATE) \
-	  $(addprefix ./internal/storage/,segment commitlog logdir index index/summary search/filter) \
-	  $(addprefix ./internal/storage/,format/checkpoint format/producerstate format/batchlog jobs/cleaner jobs/retentionwarn) \
-	  $(addprefix ./internal/coordinators/,coordinator group txn share share/sharestate) \
-	  $(addprefix ./internal/cluster/,replica metadata/metalog tiered/tiering)
-	$(MUTATE) -also ./internal/storage/commitlog \
-	  $(addprefix ./internal/storage/commitlog/,validation logview logconfig internal/deletedfiles internal/manifest internal/logstart) \
-	  $(addprefix ./internal/storage/integrity/,selfheal leaderepoch verification) \
-	  $(addprefix ./internal/storage/,jobs/scrub jobs/keyindexer tier/upload)
-	$(MUTATE) -also . -also ./internal/observe/web ./internal/storage/search/logsearch
+	$(GO) run ./test/mutate $(TESTFLAGS)
 
 part-race:
 	$(GOTEST) -race -tags long ./internal/storage/...

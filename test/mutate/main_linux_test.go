@@ -4,70 +4,60 @@ package main
 
 import (
 	"io"
-	"path/filepath"
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/repo"
 )
 
-func TestOutcomesBeforeAndAfterANewTest(t *testing.T) {
+func TestOnlyAcceptedMutantsMaySurvive(t *testing.T) {
 	t.Chdir(repo.Path("."))
-	report := filepath.Join(t.TempDir(), "report.json")
-	want := map[string]string{
-		"guard: f.closed => false":                     "not reached",
-		"assign: f.synced = f.size => removed":         "sample.TestWrite (failed)",
-		"condition: n > 0 && !f.closed => true":        "survived",
-		"operand: n > 0 => true":                       "survived",
-		"operand: !f.closed => true":                   "not reached",
-		"boundary: n > 0 => inverted for equal values": "survived",
-		"assign: f.size += n => removed":               "sample.TestWrite (failed)",
-		"error: f.Sync() => error ignored":             "not reached",
-		"sync: f.Sync() => removed":                    "sample.TestWrite (failed)",
-		"assign: f.size-- => removed":                  "sample.TestDrain (CPU limit)",
-		"call: close(done) => removed":                 "sample.TestDrain (blocked)",
+	const lower, upper = "test/mutate/testdata/lower", "test/mutate/testdata/upper"
+	const file = lower + "/file.go"
+	p := plan{
+		packages: []string{"./" + lower},
+		planted: []plantedBug{
+			{"nothing is counted", file, "f.Syncs++", "if !BUG { f.Syncs++ }", lower, "TestWrite"},
+			{"too much is counted", file, "return nil", "if BUG { f.Syncs++ }; return nil", lower, "TestRename"},
+		},
+		testDirs:  func(dir string) []string { return []string{dir, upper} },
+		survivors: file + " File.Rename sync\n" + file + " File.Write sync\n" + file + " File.Gone sync\n  A reason.\n",
 	}
-	const sample = "./test/mutate/testdata/sample"
-	expectOutcomes(t, want, report, "-skip", "TestClosed", sample)
-	for _, name := range []string{"guard: f.closed => false", "condition: n > 0 && !f.closed => true",
-		"operand: !f.closed => true", "error: f.Sync() => error ignored"} {
-		want[name] = "sample.TestClosed (failed)"
+	all := *regexp.MustCompile("")
+	var out strings.Builder
+	err := run(t.Context(), &options{only: all, tests: all, workers: 2}, p, &out)
+	if err == nil {
+		t.Fatal("the run has passed")
 	}
-	expectOutcomes(t, want, report, "-survivors", report, "-run", "TestClosed", sample)
+	want := []string{
+		file + " File.Gone sync: no such mutant; update survivors.txt",
+		file + " File.Write sync: killed by lower.TestWrite (failed); remove it from survivors.txt",
+		file + " File.Rename sync#2: survived",
+		file + " File.Remove sync: no test reaches it",
+		"planted: too much is counted: survived",
+	}
+	if diff := cmp.Diff(want, strings.Split(err.Error(), "\n")); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+	if !strings.Contains(out.String(), "File.Close syncAndClose: killed by upper.TestClose (blocked)") {
+		t.Errorf("the hang in the higher package is no kill:\n%s", &out)
+	}
 }
 
-func TestHigherPackageRunsAgainstSeveralPackages(t *testing.T) {
+func TestAcceptedSurvivorsExist(t *testing.T) {
 	t.Chdir(repo.Path("."))
-	const lower, upper = "./test/mutate/testdata/lower", "./test/mutate/testdata/upper"
-	want := map[string]string{
-		"guard: n < 0 => false": "upper.TestNegative (failed)",
-		"guard: n > 9 => false": "not reached",
-	}
-	expectOutcomes(t, want, filepath.Join(t.TempDir(), "report.json"), "-operators", "guard", "-also", upper, lower, upper)
+	o := options{only: *regexp.MustCompile(""), workers: 1, list: true}
+	must.Succeed(t, run(t.Context(), &o, plan{productPackages, plantedBugs, testDirs, acceptedSurvivors}, io.Discard))
 }
 
-func expectOutcomes(t *testing.T, want map[string]string, report string, args ...string) {
-	t.Helper()
-	o := parseFlags(append([]string{"-report", report}, args...))
-	if err := run(t.Context(), o, io.Discard); err != nil {
-		t.Fatal(err)
-	}
-	mutants, err := readReport(report)
-	if err != nil {
-		t.Fatal(err)
-	}
-	got := make(map[string]string)
-	for _, m := range mutants {
-		outcome := m.KilledBy
-		if !m.Reached {
-			outcome = "not reached"
-		} else if outcome == "" {
-			outcome = "survived"
+func TestSurvivorNeedsAReason(t *testing.T) {
+	for _, text := range []string{"a", "a\n\nb\n  A reason.\n", "a\n  A reason.\nb\n"} {
+		if names, err := parseSurvivors(text); err == nil {
+			t.Errorf("%q is accepted as %v", text, names)
 		}
-		got[m.Operator+": "+m.Change] = outcome
-	}
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("%v (-want +got):\n%s", args, diff)
 	}
 }

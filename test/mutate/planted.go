@@ -1,17 +1,13 @@
 package main
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 )
 
-// A plantedBug is a mistake that a named test must always detect. Unlike a mutant, it can be any edit.
+// A plantedBug is a mistake that a named test must always detect. It can be any edit.
 type plantedBug struct {
 	name      string
 	file      string
@@ -61,73 +57,23 @@ var plantedBugs = []plantedBug{
 		storage + "search/logsearch", "TestLookUpDataSkipsEveryMarker"},
 }
 
-var packageClause = regexp.MustCompile(`(?m)^package \w+`)
-
-// plant returns the text of the files with all bugs. The id of a bug is its index.
-func plant(bugs []plantedBug) (map[string]string, error) {
-	files := make(map[string]string)
-	for id, b := range bugs {
+// plant adds the bugs to files.
+func plant(bugs []plantedBug, files mutatedFiles) (mutants []*mutant, err error) {
+	for _, b := range bugs {
 		if files[b.file] == "" {
 			text, err := os.ReadFile(b.file)
 			if err != nil {
 				return nil, err
 			}
-			files[b.file] = packageClause.ReplaceAllString(string(text), `$0; import _hook "tidemark/test/mutate/hook"`)
+			files[b.file] = importHook(string(text))
 		}
 		if n := strings.Count(files[b.file], b.old); n != 1 {
 			return nil, fmt.Errorf("update the planted bug %q: %s has %q %d times", b.name, b.file, b.old, n)
 		}
-		edit := strings.ReplaceAll(b.new, "BUG", fmt.Sprintf("_hook.Active(%d)", id))
+		m := &mutant{name: "planted: " + b.name, testDirs: []string{filepath.Clean(b.dir)}, test: b.test}
+		edit := strings.ReplaceAll(b.new, "BUG", fmt.Sprintf("_hook.Active(%q)", m.name))
 		files[b.file] = strings.Replace(files[b.file], b.old, edit, 1)
+		mutants = append(mutants, m)
 	}
-	return files, nil
-}
-
-func writePlantedOverlay(dir string) (string, error) {
-	files, err := plant(plantedBugs)
-	if err != nil {
-		return "", err
-	}
-	for name, text := range files {
-		files[name] = filepath.Join(dir, strings.ReplaceAll(name, "/", "_"))
-		if err := os.WriteFile(files[name], []byte(text), 0o600); err != nil {
-			return "", err
-		}
-	}
-	name := filepath.Join(dir, "overlay.json")
-	return name, writeJSON(name, map[string]any{"Replace": files})
-}
-
-// runPlanted fails unless each test passes without its bug and fails with it.
-func runPlanted(ctx context.Context, o *options, out io.Writer) (survivors error) {
-	tmp, err := os.MkdirTemp("", "mutate")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(tmp)
-	overlay, err := writePlantedOverlay(tmp)
-	if err != nil {
-		return err
-	}
-	r := runner{options: o, tmp: tmp}
-	for id, b := range plantedBugs {
-		r.tests = *regexp.MustCompile("^" + b.test + "$")
-		tests, err := r.build(b.dir, overlay)
-		if err != nil || len(tests) != 1 {
-			return errors.Join(err, fmt.Errorf("cannot build %s in %s", b.test, b.dir))
-		}
-		if err := measureBaseline(ctx, tests[0]); err != nil {
-			return err
-		}
-		result, err := tests[0].run(ctx, []*mutant{{id: id}})
-		switch {
-		case err != nil:
-			return err
-		case result.failure == "" || result.reached[id] == 0:
-			survivors = errors.Join(survivors, fmt.Errorf("%s misses that %s", tests[0], b.name))
-		default:
-			fmt.Fprintf(out, "%s: killed by %s (%s)\n", b.name, tests[0], result.failure)
-		}
-	}
-	return survivors
+	return mutants, nil
 }

@@ -13,7 +13,7 @@ import (
 
 func TestPlantedBugsMatchTheSource(t *testing.T) {
 	t.Chdir(repo.Path("."))
-	_, err := plant(plantedBugs)
+	_, err := plant(plantedBugs, mutatedFiles{})
 	must.Succeed(t, err)
 	for _, b := range plantedBugs {
 		declares := func(file string) bool {
@@ -25,7 +25,7 @@ func TestPlantedBugsMatchTheSource(t *testing.T) {
 	}
 	stale := plantedBugs[0]
 	stale.old = "code that was removed"
-	if _, err := plant([]plantedBug{stale}); err == nil {
+	if _, err := plant([]plantedBug{stale}, mutatedFiles{}); err == nil {
 		t.Error("a bug was planted in code that does not exist")
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -30,31 +30,58 @@ func (u usage) total() time.Duration { return u.cpu + u.asleep }
 // A test is a top-level test in an instrumented binary.
 type test struct {
 	name, binary, dir string
-	baseline          result // without a mutant
+
+	measured    sync.Once
+	baseline    result // without a mutant
+	baselineErr error
 }
 
 func (t *test) String() string { return filepath.Base(t.dir) + "." + t.name }
 
 type result struct {
 	usage
-	failure string      // empty if the test passed
-	reached map[int]int // the order in which mutants were first reached, from 1, by their id
+	failure string          // empty if the test passed
+	reached map[string]bool // the names of mutants
 }
 
-// run runs the test in a process of its own, with the given mutants active.
-func (t *test) run(ctx context.Context, active []*mutant) (result, error) {
+// measureBaseline runs the test without a mutant, unless it has done so before.
+func (t *test) measureBaseline(ctx context.Context) error {
+	t.measured.Do(func() { t.baseline, t.baselineErr = t.mustPass(ctx) })
+	return t.baselineErr
+}
+
+func (t *test) mustPass(ctx context.Context) (result, error) {
+	r, err := t.run(ctx, "")
+	if err == nil && r.failure != "" {
+		err = fmt.Errorf("%s without a mutant: %s", t, r.failure)
+	}
+	return r, err
+}
+
+// failsWith returns how the test fails with a mutant, or "" if it passes. A flaky test must not count as a kill, so the
+// test has to fail twice, and then pass without the mutant.
+func (t *test) failsWith(ctx context.Context, m *mutant) (failure string, err error) {
+	var r result
+	for range 2 {
+		if r, err = t.run(ctx, m.name); err != nil || r.failure == "" {
+			return "", err
+		}
+	}
+	_, err = t.mustPass(ctx)
+	return r.failure, err
+}
+
+// run runs the test in a process of its own. active is the name of a mutant, or empty.
+func (t *test) run(ctx context.Context, active string) (result, error) {
 	tmp, err := os.MkdirTemp("", "mutant")
 	if err != nil {
 		return result{}, err
 	}
 	defer os.RemoveAll(tmp)
 	limit := usage{cpu: 5 * time.Minute, asleep: 5 * time.Minute}
-	if len(active) > 0 {
-		limit = usage{cpu: 4*t.baseline.cpu + 150*time.Millisecond, asleep: 4*t.baseline.total() + time.Second}
-	}
-	var ids []string
-	for _, m := range active {
-		ids = append(ids, strconv.Itoa(m.id))
+	if active != "" {
+		allowed := 5*t.baseline.total() + 2*time.Second
+		limit = usage{cpu: allowed, asleep: allowed}
 	}
 	reachedFile := filepath.Join(tmp, "reached")
 	cmd := exec.CommandContext(ctx, t.binary, "-test.short", "-test.failfast", "-test.parallel=1",
@@ -62,7 +89,7 @@ func (t *test) run(ctx context.Context, active []*mutant) (result, error) {
 	cmd.Dir = t.dir
 	cmd.Env = append([]string{"TIDEMARK_SEED=1", "RAPID_SEED=1", "GOGC=400", "GOMEMLIMIT=1GiB"}, cmd.Environ()...)
 	cmd.Env = append(cmd.Env, "TMPDIR="+tmp, "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=0s",
-		hook.ActiveVariable+"="+strings.Join(ids, " "), hook.ReachedVariable+"="+reachedFile)
+		hook.ActiveVariable+"="+active, hook.ReachedVariable+"="+reachedFile)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	if err := cmd.Start(); err != nil {
@@ -71,15 +98,11 @@ func (t *test) run(ctx context.Context, active []*mutant) (result, error) {
 	r := wait(cmd, limit)
 	reached, err := os.ReadFile(reachedFile)
 	if err != nil {
-		return r, fmt.Errorf("%s does not use the mutated package: %w", t, err)
+		return r, fmt.Errorf("%s does not use a mutated package: %w", t, err)
 	}
-	r.reached = make(map[int]int)
-	for field := range strings.FieldsSeq(string(reached)) {
-		id, err := strconv.Atoi(field)
-		if err != nil {
-			return r, err
-		}
-		r.reached[id] = len(r.reached) + 1
+	r.reached = map[string]bool{}
+	for name := range strings.SplitSeq(string(reached), "\n") {
+		r.reached[name] = true
 	}
 	return r, ctx.Err()
 }

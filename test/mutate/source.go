@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 )
 
@@ -69,8 +70,8 @@ func listPackages(patterns []string) ([]goPackage, types.Importer, error) {
 	return packages, importer.ForCompiler(token.NewFileSet(), "gc", open), nil
 }
 
-// findMutants returns all mutants of a package.
-func findMutants(p goPackage, imports types.Importer) ([]*mutant, error) {
+// parse returns the files of a package, and their types.
+func (p goPackage) parse(imports types.Importer) ([]*sourceFile, *types.Info, error) {
 	positions := token.NewFileSet()
 	var files []*sourceFile
 	var trees []*ast.File
@@ -78,73 +79,41 @@ func findMutants(p goPackage, imports types.Importer) ([]*mutant, error) {
 		name = filepath.Join(p.path(), name)
 		text, err := os.ReadFile(name)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		tree, err := parser.ParseFile(positions, name, text, parser.SkipObjectResolution)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		files, trees = append(files, &sourceFile{positions.File(tree.Pos()), name, text, tree}), append(trees, tree)
 	}
-	info := &types.Info{Types: make(map[ast.Expr]types.TypeAndValue)}
-	if _, err := (&types.Config{Importer: imports}).Check(p.ImportPath, positions, trees, info); err != nil {
-		return nil, err
-	}
-	var mutants []*mutant
-	for _, file := range files {
-		for _, declaration := range file.syntax.Decls {
-			if function, ok := declaration.(*ast.FuncDecl); ok {
-				f := finder{file: file, info: info, function: function.Name.Name}
-				if function.Recv != nil {
-					f.function = types.ExprString(function.Recv.List[0].Type) + "." + f.function
-				}
-				ast.PreorderStack(function, nil, f.visit)
-				mutants = append(mutants, f.mutants...)
-			}
-		}
-	}
-	return mutants, nil
+	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}, Uses: map[*ast.Ident]types.Object{}}
+	_, err := (&types.Config{Importer: imports}).Check(p.ImportPath, positions, trees, info)
+	return files, info, err
 }
 
-// instrument returns the text of a file with a call of the package hook for each mutant. Line numbers do not change.
-func instrument(file *sourceFile, module string, mutants []*mutant) []byte {
-	prefixes := make(map[token.Pos]string)
-	suffixes := map[token.Pos]string{file.syntax.Name.End(): fmt.Sprintf("; import _hook %q", module+"/test/mutate/hook")}
-	text := bytes.Clone(file.text)
-	for _, m := range mutants {
-		prefixes[m.node.Pos()] += fmt.Sprintf(m.prefix, m.id)
-		suffixes[m.node.End()] = m.suffix + suffixes[m.node.End()]
-		if c := m.comparison; c != nil {
-			copy(text[file.Offset(c.OpPos):], ", "[:len(c.Op.String())])
-		}
+// insert returns the text of the file with a string inserted at each position.
+func (f *sourceFile) insert(insertions map[token.Pos]string) string {
+	var text strings.Builder
+	for i, b := range f.text {
+		text.WriteString(insertions[f.Pos(i)])
+		text.WriteByte(b)
 	}
-	var out []byte
-	for i, b := range text {
-		out = append(append(out, suffixes[file.Pos(i)]+prefixes[file.Pos(i)]...), b)
-	}
-	return out
+	return text.String()
 }
 
-// writeOverlay numbers the mutants, writes their instrumented files to dir, and returns a file for "go test -overlay".
-func writeOverlay(dir, module string, mutants []*mutant) (string, error) {
-	byFile := make(map[*sourceFile][]*mutant)
-	for id, m := range mutants {
-		m.id = id
-		byFile[m.file] = append(byFile[m.file], m)
-	}
-	replace := make(map[string]string)
-	for file, mutants := range byFile {
-		replace[file.path] = filepath.Join(dir, strings.ReplaceAll(file.path, "/", "_"))
-		if err := os.WriteFile(replace[file.path], instrument(file, module, mutants), 0o600); err != nil {
-			return "", err
-		}
-	}
-	name := filepath.Join(dir, "overlay.json")
-	return name, writeJSON(name, map[string]any{"Replace": replace})
+// mutatedFiles holds the new text of each file that has a mutant, by its path. Line numbers do not change.
+type mutatedFiles map[string]string
+
+var packageClause = regexp.MustCompile(`(?m)^package \w+$`)
+
+func importHook(text string) string {
+	return packageClause.ReplaceAllString(text, `$0; import _hook "tidemark/test/mutate/hook"`)
 }
 
-// copyTree copies the files that git does not ignore. Tests run in the copy, since a mutant may write to test data.
-func copyTree(to string) error {
+// copyTree copies the files that git does not ignore, with their mutants. Tests run in the copy, since a mutant may
+// write to test data.
+func copyTree(to string, mutated mutatedFiles) error {
 	names, err := output("git", "ls-files", "-z", "--cached", "--others", "--exclude-standard")
 	if err != nil {
 		return err
@@ -157,6 +126,9 @@ func copyTree(to string) error {
 		data, err := os.ReadFile(name)
 		if err != nil {
 			return err
+		}
+		if text, found := mutated[name]; found {
+			data = []byte(text)
 		}
 		if err := os.MkdirAll(filepath.Join(to, filepath.Dir(name)), 0o700); err != nil {
 			return err
