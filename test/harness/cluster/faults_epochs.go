@@ -18,8 +18,8 @@ type epochRange struct{ lowest, highest int32 }
 
 func epochOf(batch []byte) int32 { return int32(binary.BigEndian.Uint32(batch[epochStart:])) }
 
-// plausibleEpochs returns the leader epochs that batch i could have without a sign of corruption. A lower epoch than that
-// of the batch before it is such a sign, except at the start of a segment or at the end of the log, where a broker
+// plausibleEpochs returns the leader epochs that batch i could have without a sign of corruption. A lower epoch than
+// that of the batch before it is such a sign, except at the start of a segment or at the end of the log, where a broker
 // that restores its checkpoint may blame only the earlier batch.
 func plausibleEpochs(batches []*storedBatch, i int) epochRange {
 	plausible := epochRange{lowest: 0, highest: math.MaxInt32}

@@ -22,8 +22,6 @@ func (s OffsetSpan) String() string { return fmt.Sprintf("%d-%d", s.First, s.Las
 // Overlaps reports whether two ranges have an offset in common.
 func (s OffsetSpan) Overlaps(o OffsetSpan) bool { return s.First <= o.Last && o.First <= s.Last }
 
-func (s OffsetSpan) count() int64 { return s.Last - s.First + 1 }
-
 // FormatSpans returns a list such as "700-799,950-950".
 func FormatSpans(spans []OffsetSpan) string {
 	var texts []string

@@ -15,9 +15,10 @@ import (
 )
 
 // A lost range may have held the marker of a transaction that was open at its start. Without that marker, the earlier
-// records would take the outcome of the producer's next transaction, or block read_committed consumers forever. The only
-// accepted proof is an abort in the stored transaction index. In all other cases the operator has to decide, separately
-// for each range. A missing entry does not prove a commit, because the index may have been rebuilt from the corrupt log.
+// records would take the outcome of the producer's next transaction, or block read_committed consumers forever. The
+// only accepted proof is an abort in the stored transaction index. In all other cases the operator has to decide,
+// separately for each range. A missing entry does not prove a commit, because the index may have been rebuilt from the
+// corrupt log.
 
 // Outcome says what becomes of the records that a transaction wrote before a lost range.
 type Outcome string

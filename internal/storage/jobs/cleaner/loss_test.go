@@ -42,8 +42,8 @@ func (w *testLog) consent(sources ...selfheal.Source) selfheal.LossConsent {
 	return c
 }
 
-// answer agrees to a preview, and chooses the unknown outcomes. A choice can change the questions about later ranges, so
-// it previews again after each range.
+// answer agrees to a preview, and chooses the unknown outcomes. A choice can change the questions about later ranges,
+// so it previews again after each range.
 func (w *testLog) answer(choose func(selfheal.OffsetSpan, *selfheal.InterruptedTxn) selfheal.Outcome,
 	sources ...selfheal.Source) (selfheal.LossConsent, error) {
 	c := selfheal.LossConsent{Outcomes: map[selfheal.TxnKey]selfheal.Outcome{}}
