@@ -116,7 +116,7 @@ func TestPage(t *testing.T) {
 	}
 	check := func(block, file string, tables func(*document) string) {
 		d := read(file)
-		manual.Section(t, repo.Path(benchpage.Results), block, d.Block(tables(d)), *rewriteFlag)
+		manual.Section(t, repo.Path(benchpage.PageOf(block)), block, d.Block(tables(d)), *rewriteFlag)
 	}
 	for _, s := range []suite{headlineSuite, defaultsSuite, patternSuite} {
 		check(s.block, s.file, s.text)

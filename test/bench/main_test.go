@@ -1,7 +1,7 @@
 //go:build linux && (oracle || long)
 
 // Package bench measures Kafka and Tidemark side by side, in turn, in one run. "make bench-page" fills the tables of
-// doc/reference/benchmarks.md. The other benchmarks are each for one thing:
+// doc/reference/benchmarks.md and RESULTS.md. The other benchmarks are each for one thing:
 //
 //	go test -tags oracle -run '^$' -bench Rebalance -benchtime 5x ./test/bench
 //

@@ -94,7 +94,7 @@ func TestMedianAndRange(t *testing.T) {
 	}
 }
 
-// blocks are those that "make bench-page" writes, in the order of the page.
+// blocks are those that "make bench-page" writes.
 var blocks = []string{
 	"headline", "defaults", "patterns", "growth", "lookups", "security", "share", "slow-disk", "slow-link", "production",
 	"failover", "overload", "idle", "remote-requests", "remote-reset", "remote-catalog", "remote-link", "remote-memory",
@@ -104,8 +104,8 @@ var blocks = []string{
 // Publishing every block must leave no older figure or Kafka version on the pages or in the README's table.
 func TestPublishReplacesEveryTable(t *testing.T) {
 	root := t.TempDir()
-	must.Succeed(t, os.MkdirAll(filepath.Join(root, filepath.Dir(benchpage.Results)), 0o755))
-	for _, name := range []string{benchpage.Results, benchpage.Method} {
+	for _, name := range []string{benchpage.Results, benchpage.OtherResults, benchpage.Method} {
+		must.Succeed(t, os.MkdirAll(filepath.Join(root, filepath.Dir(name)), 0o755))
 		must.Succeed(t, copyFile(repo.Path(name), filepath.Join(root, name)))
 	}
 	read := func(name string) string { return string(must.Value(os.ReadFile(filepath.Join(root, name)))) }
@@ -125,9 +125,9 @@ func TestPublishReplacesEveryTable(t *testing.T) {
 	if !strings.Contains(read(benchpage.Method), "| processor | Z80, 1 core |") {
 		t.Error("the method page does not show the new machine")
 	}
-	page := read(benchpage.Results)
+	page := read(benchpage.Results) + read(benchpage.OtherResults)
 	if n := strings.Count(page, ":begin -->"); n != len(blocks) || strings.Count(page, run.Block(table)) != n {
-		t.Errorf("the page has %d blocks, want %d new ones", n, len(blocks))
+		t.Errorf("the pages have %d blocks, want %d new ones", n, len(blocks))
 	}
 	_, sections, _ := strings.Cut(strings.ReplaceAll(page, run.Block(table), ""), "\n## ")
 	if left := regexp.MustCompile(`(?m)^\|.*|Kafka\s\d\.\d`).FindString(sections); left != "" {

@@ -28,8 +28,6 @@ var brokerColumns = []string{"Kafka", "Tidemark"}
 var readmeRows = []readmeRow{
 	{"[Three nodes](#a-production-setup) with `acks=all`, TLS, SCRAM, ACLs, 300 partitions and two groups: " +
 		"CPU per record in full batches", "µs", "production", "`full`", brokerColumns},
-	{"CPU per record with one per batch, at up to 1,000 records/s", "µs", "production", "`single`", brokerColumns},
-	{"CPU per record in transactions, at up to 500 records/s", "µs", "production", "`transactions`", brokerColumns},
 	{"Mean produce latency of that cluster at 30 records/s", "ms", "production", "`light`", []string{"mean latency, ms"}},
 	{"Memory of the three nodes at full speed", "MiB", "production", "`full`", []string{"memory, MiB"}},
 	{"Timestamp lookup in 200 partitions on a [cold disk](#cold-disk) (simulated: 20 ms per read, 64 at a time)",
@@ -70,14 +68,14 @@ func (r readmeRow) line(block string) string {
 			shown[i] = value + " " + r.unit
 		}
 	}
-	label := strings.Replace(r.label, "](", "]("+benchpage.Results, 1)
+	label := strings.Replace(r.label, "](", "]("+benchpage.PageOf(r.block), 1)
 	return fmt.Sprintf("| %s | %s | %s |\n", label, shown[0], shown[1])
 }
 
 // readmeTable returns the README's table for the pages of a checkout.
 func readmeTable(t testing.TB, root string) string {
 	read := func(block string) string {
-		page, err := os.ReadFile(filepath.Join(root, benchpage.Results))
+		page, err := os.ReadFile(filepath.Join(root, benchpage.PageOf(block)))
 		must.Succeed(t, err)
 		_, text, _ := strings.Cut(string(page), "<!-- "+block+":begin -->")
 		text, _, _ = strings.Cut(text, "<!-- "+block+":end -->")

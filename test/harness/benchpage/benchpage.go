@@ -1,10 +1,11 @@
-// Package benchpage writes the tables of doc/reference/benchmarks.md, each with a note on the run that measured it.
+// Package benchpage writes the tables of the benchmarks, each with a note on the run that measured it.
 package benchpage
 
 import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,9 +15,21 @@ import (
 
 // The pages, relative to the top of the repository.
 const (
-	Results = "doc/reference/benchmarks.md"
-	Method  = "doc/reference/benchmarks-method.md"
+	Results      = "doc/reference/benchmarks.md"
+	OtherResults = "test/bench/RESULTS.md"
+	Method       = "test/bench/README.md"
 )
+
+// inManual lists the blocks that help a user decide for or against Tidemark.
+var inManual = []string{"production", "failover", "lookups", "replay", "defaults", "patterns"}
+
+// PageOf returns the page that shows a block.
+func PageOf(block string) string {
+	if slices.Contains(inManual, block) {
+		return Results
+	}
+	return OtherResults
+}
 
 // Run describes a run of a benchmark.
 type Run struct {
@@ -52,6 +65,6 @@ func KafkaVersion(block string) string {
 // Publish replaces a block of the results in the checkout at root, and the machine's table on the method page.
 func (r Run) Publish(t testing.TB, root, block, tables string) {
 	t.Helper()
-	manual.Section(t, filepath.Join(root, Results), block, r.Block(tables), true)
+	manual.Section(t, filepath.Join(root, PageOf(block)), block, r.Block(tables), true)
 	manual.Section(t, filepath.Join(root, Method), "machine", "\n"+r.Machine.table()+"\n", true)
 }
