@@ -20,6 +20,10 @@ import (
 	"tidemark/vfs"
 )
 
+// In Python, a forked child neither stops the broker nor keeps it alive. However, a child that C code forks without
+// exec delays the cleanup after SIGKILL until it exits too. In Node, the broker stops with the Worker that started it,
+// and does not keep the event loop alive.
+
 // serveFixture is serve with --temporary or --stop-on-stdin, which the Python, npm and Java packages use.
 func serveFixture(ctx context.Context, env *cli.Env, o serveOptions) (err error) {
 	// Neither a signal nor a write to a parent that has exited may end the process before it has cleaned up.

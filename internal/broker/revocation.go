@@ -8,6 +8,10 @@ import (
 	"tidemark/internal/serve/server"
 )
 
+// Deleting a user's last credential also removes the delegation tokens that the user owns, and removing a token closes
+// its connections. Tokens that the user has requested for other owners stay valid. A Kafka controller removes no
+// tokens.
+
 // revoker closes the connections of clients that have lost their access, on all servers of a node.
 type revoker struct {
 	mu      locks.Mutex

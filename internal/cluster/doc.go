@@ -15,4 +15,14 @@
 //   - tiered/tiering: copies segments to remote storage, and deletes them there
 //
 // May import: base, human, java, kafka, storage, security, config.
+//
+// In a cluster with Kafka nodes, some features need Tidemark on other nodes too. A leader ignores its own wrong clock
+// only with a Tidemark follower in its ISR. Repairing the metadata log without an active controller needs another
+// Tidemark voter, and an active controller with a slow disk yields only to Tidemark voters. Giving up individual
+// partitions, and the 2 seconds before fencing, need metadata.version 3.7-IV2 or later. A controller that runs Kafka
+// does not delay the leadership of a broker that has returned. A broker that runs Kafka does not report its health, and
+// counts as healthy if it responds. As a leader, it waits up to replica.lag.time.max.ms for a follower that has left
+// the ISR without being fenced.
+//
+// Unlike in Kafka, a broker exits if it is unregistered or replaced, and replication throttles count only records.
 package cluster

@@ -14,6 +14,9 @@ import (
 // behaves like Kafka 4.3, or like 4.4 at its feature levels, because a newer Kafka may also be running at the old
 // levels.
 
+// A config that is already set can always be changed or deleted, and broker configs are accepted at every level.
+// Configs that are too new are described only where they are set.
+
 // ownRelease is the Kafka release whose defaults and validation Tidemark follows.
 const ownRelease = metadata.Kafka43
 

@@ -6,6 +6,8 @@ import (
 	"strings"
 )
 
+// A value for the listeners or SASL that is already stored in the metadata still overrides the file.
+
 // needsRestart reports whether a key configures the listeners or SASL. Kafka lets clients change such keys, but a
 // running Tidemark broker does not open listeners or set up mechanisms.
 func needsRestart(name string) bool {

@@ -42,4 +42,8 @@
 //   - tier: object storage clients, remote log metadata, uploads and the download cache
 //
 // May import: base, human, java, kafka.
+//
+// Unlike in Kafka, stray bytes after the last batch are truncated, because records that follow them would be
+// unreadable. A missing producer snapshot is rebuilt even after a clean shutdown, and the last stable offset is never
+// below the log start offset.
 package storage

@@ -1,6 +1,20 @@
 # Recording rules that give Tidemark's metrics the names that the Prometheus JMX exporter's example configuration gives
-# to Kafka's, so that existing alerts keep working. They keep all target labels. doc/reference/metrics.md lists the
-# differences.
+# to Kafka's, so that existing alerts keep working. They keep all target labels. They differ from Kafka's as follows:
+#
+# - kafka_controller_*: Only the active controller reports the counts, so sum and max agree. Standby controllers report
+#   0, and omit the numbers of active brokers, topics and partitions.
+# - activecontrollercount: 1 on a single node too, so sum it per cluster.
+# - uncleanleaderelections_total: Includes unclean recoveries, even those that lose nothing.
+# - brokerstate: 1 (starting), 3 (running) or 7 (shutting down).
+# - kafka_cluster_partition_under*: Only affected partitions have a series. If no partition is affected, or there are
+#   too many for the series limit, the broker reports its total without topic and partition.
+# - kafka_server_brokertopicmetrics_*: As in Kafka, there is a series per topic and a total, so select topic="" or
+#   topic!="" in a sum. Coordinators' writes are not counted, and bytesrejected counts all rejected batches.
+# - kafka_network_requestmetrics_*: No version label and no error="NONE". Some API names differ in case, such as
+#   InitProducerID.
+# - totaltimems: The quantiles 0.50, 0.95, 0.99 and 0.999 over five minutes. They are estimated from buckets that grow
+#   by a factor of 4, up to 26 seconds.
+# - uncleanable_*: Per broker, without logDirectory.
 groups:
   - name: tidemark-jmx-names
     rules:

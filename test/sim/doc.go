@@ -8,4 +8,18 @@
 //
 // The build tag belongs to franz-go. Without it, that client holds a sync.Mutex while it waits for the network, which
 // stops the simulated clock.
+//
+// TestOverlappingFaults starts faults before the earlier ones have ended, but leaves one good copy of each committed
+// record. A seed can fail, rarely, by removing the only copy of uncommitted records, after which the leader waits for
+// accept-loss. If a broker that has lost segments warns that it may have missed a tombstone, the test lets it copy that
+// log again. Without fsync, its elections wait for all replicas, because the good copy may return last. Half of the
+// seeds with fsync do not wait, and there no disk drops the synced end of a log, because
+// doc/guides/offline-partitions.md describes that as a limit.
+//
+// The simulation has these limits:
+//
+//   - Corruption only hits batches that are at least five seconds old, because newer ones are in the page cache.
+//   - A full disk spares the metadata log, which on a real disk has reserved space.
+//   - A pause stops a node's sockets, but not its timers or disk.
+//   - Simulated nodes cannot use zstd or Kerberos.
 package sim

@@ -8,6 +8,10 @@ import (
 	"syscall"
 )
 
+// A tool that changes something exits with status 1 if the change fails, wholly or in part, even where Kafka's exits
+// with 0. The status stays 0 if there is nothing to do, for example if the group or the ACL to delete does not exist.
+// It also stays as in Kafka where a tool only reads.
+
 const signalStatus = 128 // after a signal, the exit status is this plus the signal number
 
 // StopSignals returns the signals that request a clean shutdown. It leaves out SIGHUP under nohup, so that closing the

@@ -1,5 +1,24 @@
 // Package placement plans which brokers hold the replicas of each partition. It does no I/O, and a plan does not depend
-// on the order of the input. The rules are in doc/guides/reassign-partitions.md.
+// on the order of the input.
+//
+// Its goals are, in order of priority:
+//
+//   - Racks: a partition's replicas are spread evenly over the racks, so the brokers of a small rack may hold more. All
+//     brokers without broker.rack count as one rack.
+//   - Topics: brokers differ by at most one replica of each topic.
+//   - Replicas: brokers differ by at most one replica in total.
+//   - Bytes: the planner chooses replicas by size, and swaps large ones for small ones.
+//   - Leaders: preferred leaders are balanced in total, and then per topic. This only reorders replicas.
+//
+// With racks of different sizes, the counts can differ by a little more than necessary. Because each topic is spread on
+// its own, replicas can move even if the totals are already even. A difference in bytes alone causes moves only if it
+// exceeds both 20% and 16 MiB between two brokers. The planner does not consider traffic, and does not give larger
+// disks more data. The other topics always count toward the load, so rebalancing one topic at a time copies more data
+// than one plan for all topics. Replicas that are moving away do not count as free space, because they are deleted
+// last.
+//
+// Lowering the replication factor keeps, in order of priority, the current leader, in-sync replicas, replicas in
+// different racks, and the preferred leader.
 package placement
 
 import (

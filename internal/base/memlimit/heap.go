@@ -7,6 +7,8 @@ import (
 	"runtime/metrics"
 )
 
+// With a GOMEMLIMIT near the memory limit, or "off", the node can run out of memory before it rejects anything.
+
 // Usage is the memory of a process, in bytes.
 type Usage struct {
 	// Live is what the last garbage collection found reachable, plus the goroutine stacks.

@@ -12,6 +12,10 @@ import (
 	"tidemark/internal/config"
 )
 
+// The following come on top of the budget: the requests of the controller listeners, share sessions, the downloads and
+// uploads of tiered storage, the cleaner's offset map, and the kernel's socket buffers. A batch that is too large for
+// its pool is still processed, but only on its own.
+
 // Everything that grows with load shares the memory budget, tidemark.memory.bytes. Half is for requests and their
 // unsent responses (queued.max.request.bytes overrides this), a quarter for decompression, an eighth for the index
 // cache, and an eighth for fetch sessions. The constants are divisors of the budget.

@@ -14,6 +14,10 @@ import (
 	"tidemark/internal/kafka/metadata"
 )
 
+// A sole controller checks that it was not restored from an outdated copy. If a broker with newer metadata connects
+// within broker.session.timeout.ms of startup, the controller names that broker, shuts down, and refuses to start on
+// the same copy again. If such a broker connects later, the controller keeps running and rejects the broker.
+
 // CheckListeners returns an error if other nodes could not reach this controller through its listeners.
 func CheckListeners(static *config.Node, servesClients bool) error {
 	c := static.Broker()

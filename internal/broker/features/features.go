@@ -10,6 +10,10 @@ import (
 	"tidemark/internal/kafka/protocol"
 )
 
+// Tidemark rejects the early-access consumer protocol of Kafka 3.7 to 3.9, and the early-access share groups of Kafka
+// 4.0. It preserves the stored state of such groups, and classic consumers can continue from the offsets of the
+// consumer groups.
+
 // TransactionVersion returns the finalized level of transaction.version, which selects the protocol that ends
 // transactions (KIP-890).
 func TransactionVersion(image *metadata.Image) int16 {

@@ -18,6 +18,9 @@ import (
 // partitions. Since 4.3.2, Kafka's controller also rejects manual assignments to such a broker, so both modes have a
 // way to lift the cordon.
 
+// The cordon takes effect a moment after the broker registers, so a topic that is created in that moment can still get
+// a replica on it.
+
 // cordonTimeout limits each wait of [Manager.AddReplicas] for the metadata.
 const cordonTimeout = 5 * time.Second
 

@@ -22,6 +22,9 @@ import (
 // survives a restart, after which the recreated log would be indistinguishable from an intact one. Such a replica
 // can still win an unclean recovery, which compares the logs.
 
+// A log is lost if it is missing, has a hole, is shorter than the broker's checkpoints say, or was restored from a copy
+// that is older than the broker's last run. After a crash, holes that log repair made do not count.
+
 // ownReplica is a replica on this broker, as an image shows it.
 type ownReplica struct {
 	*metadata.Partition

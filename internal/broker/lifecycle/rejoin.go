@@ -10,6 +10,10 @@ import (
 	"tidemark/internal/kafka/metadata"
 )
 
+// After it has stepped aside, the broker avoids leadership until it has been healthy for 5 seconds. Each time that it
+// steps aside again within 10 minutes, this delay doubles, up to 5 minutes. During the delay, it can still lead a new
+// partition or one with no other eligible replica, and it can win an election that an operator requests.
+
 // lostLogs holds the replicas whose logs were incomplete at startup, until a leader adds them to the ISR. From then on
 // a log is complete, even if that leader is gone.
 //

@@ -16,6 +16,15 @@ import (
 	"tidemark/internal/kafka/protocol"
 )
 
+// The broker hands over a partition only when its in-sync followers have every acknowledged record, however long that
+// takes. The followers of an unreachable broker cannot fetch, so it keeps the partitions that have taken a write with
+// acks=1 since the fault began. These behave as in Kafka: writes with acks=1 succeed, the ISR shrinks after
+// replica.lag.time.max.ms, and acks=all then needs min.insync.replicas=1. A broker also keeps a partition whose last
+// records its hung disk does not deliver.
+//
+// A broker that can reach no other node cannot find out that it has been replaced as the leader. Writes with acks=all
+// to its replicated partitions time out.
+
 // resignTimeout limits each wait for the controller in resign.
 const resignTimeout = 5 * time.Second
 

@@ -8,6 +8,9 @@ import (
 	"tidemark/internal/config"
 )
 
+// Keys with the prefix listener.name.admin. also apply to a Kafka listener named ADMIN. The port can open before the
+// node has read its dynamic configs, so the config file must always name a usable keystore.
+
 // AdminHandshake loads the certificates of the admin port, and keeps them up to date. The result starts TLS on a new
 // connection.
 func (s *Set) AdminHandshake() (func(context.Context, net.Conn) (net.Conn, error), error) {

@@ -14,6 +14,14 @@ import (
 	"tidemark/internal/security/secretfile"
 )
 
+// Unlike in Kafka, dynamic changes to ssl.client.auth, protocols and cipher suites also apply immediately. On a
+// listener that only clients use, a certificate from one of the system's CAs is accepted too. If neither the system nor
+// the truststore accepted the previous certificate, the node cannot tell which CAs its clients trust, and accepts any.
+// A CA that the node does not trust, or a truststore without the CA of the listener's own certificate, needs a new file
+// name that is set with kafka-configs. The rules for the chain still apply.
+//
+// If a node's keystore is replaced before its truststore, the node waits for the truststore and then loads both.
+
 const caAdvice = "Add any intermediate certificates to the keystore. To change the CA, add it to every node's " +
 	"truststore, replace the keystores, and then remove the old CA"
 

@@ -8,6 +8,10 @@ import (
 	"tidemark/internal/config"
 )
 
+// With an unusable stored config, a single node or a broker without the controller role exits. A combined node runs its
+// controller, so that the config can be deleted, and then starts its broker. A dedicated controller runs with the value
+// of its properties file.
+
 // CheckStored returns an error if the node must not serve clients with the stored dynamic configs. It also secures the
 // listeners that [Set.LoadSecurity] has left out because of them, so it must succeed before [Set.OpenClients].
 func (s *Set) CheckStored() error {

@@ -8,6 +8,10 @@ import (
 	"tidemark/internal/storage/format/checkpoint"
 )
 
+// A read-only broker does not start on a backup while "backup create" is running. It needs a restart after each run,
+// because the run may remove expired files. Its producer state may include only the producers that have an open
+// transaction.
+
 // addBackup takes the topic configs from a backup. It also marks the partitions that have indexes as closed cleanly,
 // because log recovery would read them in full.
 func (f *Inventory) addBackup(v *backup.View) error {

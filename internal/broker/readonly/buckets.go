@@ -19,6 +19,8 @@ import (
 	"tidemark/internal/storage/tier/remotestore"
 )
 
+// A read-only broker lists the segments of a bucket once, at startup, and never writes to it.
+
 // bucketDir pairs a bucket URL with the in-memory log directory that represents it.
 type bucketDir struct{ address, dir string }
 

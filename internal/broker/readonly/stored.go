@@ -13,6 +13,9 @@ import (
 	"tidemark/internal/kafka/metadata"
 )
 
+// A read-only broker enforces the stored ACLs, but does not throttle clients, and ignores stored TLS and SASL configs.
+// If a share group has no stored state, as in the files of a standby, it starts at "latest" and gets no old records.
+
 // readStoredMetadata reads the metadata logs of all log directories and keeps the most recent one. It supplies the ids,
 // configs and partition counts of the topics that were found. If there is no metadata log, topics get the configs that
 // the broker was started with.

@@ -14,6 +14,10 @@ import (
 	"tidemark/internal/security/auth"
 )
 
+// Unlike Kafka and a Tidemark cluster, a single node remains the leader of the offline partitions, so kafka-topics
+// --describe --unavailable-partitions does not list them. tidemark why reports them, and
+// tidemark_controller_offline_partitions counts them.
+
 // assignDirectories corrects the metadata if it places one of the partitions in the wrong log directory (KIP-858). With
 // a single log directory the controller assigns it without being asked.
 func (n *Node) assignDirectories(ctx context.Context, partitions []*replica.Partition) error {

@@ -7,6 +7,11 @@ import (
 	"time"
 )
 
+// One wrong clock can still remove data if no in-sync follower reports its clock, which a Kafka broker never does. A
+// follower of a Kafka leader expires tombstones, markers and producer ids by its own clock. A follower that runs Kafka
+// applies retention by itself and stays in the ISR. If it becomes the leader, the others adopt its log start offset. A
+// coordinator expires committed offsets and transactional ids by its own clock.
+
 // peerClocks holds the wall clock that each broker reported in its last replica fetch or response. A log compares its
 // own clock with these before it lets data expire, so that one wrong clock deletes nothing early.
 //

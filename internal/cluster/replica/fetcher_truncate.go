@@ -2,6 +2,12 @@ package replica
 
 import "fmt"
 
+// A follower saves truncated records in cut-* files if they may have been committed, if it has acknowledged them with
+// acks=1 since it started, if an unclean election has taken place since they were written, or if it has downloaded a
+// metadata snapshot and so cannot tell which elections it has missed. The copy must leave 256 MiB or 1% of the disk
+// free, whichever is less. If it would not, the follower drops diverging records above its high watermark without a
+// copy. If it has to remove any other records, it stops replicating the partition until there is space.
+
 // truncate truncates a diverging log, and reports what was removed. The log level depends on whether the records were
 // committed or may have been acknowledged.
 func (f *fetcher) truncate(state *fetchState, leader EpochEnd) error {

@@ -13,6 +13,9 @@ import (
 // outcome. Nothing expires while a replica is out of sync, but that does not protect a follower of Kafka, or a replica
 // that was unassigned or restored from a backup. Such a follower empties its log, and copies it again.
 
+// After a restart, a replica may copy its log again although it has missed nothing. It does not notice if a leader that
+// runs Kafka lets a tombstone expire while the log is being copied.
+
 // minCopyPause is how long a throttle or an election may pause a copy without restarting it, even if
 // delete.retention.ms is shorter.
 const minCopyPause = 10 * time.Minute

@@ -16,6 +16,10 @@ import (
 	"tidemark/internal/security/secretfile"
 )
 
+// A controller cannot know the providers of another node, so with --bootstrap-controller it stores a dynamic config
+// even if its placeholder cannot be resolved. The running broker then ignores it and warns, and treats it as an
+// unusable stored config at its next start.
+
 // Key is the config that lists the provider names. It is also the prefix of each provider's settings.
 const Key = "config.providers"
 

@@ -9,6 +9,9 @@ import (
 	"tidemark/internal/kafka"
 )
 
+// Unlike in Kafka 4.3.2, a static member that joins again with its current member id gets its assignment, and not
+// UNRELEASED_INSTANCE_ID.
+
 // ConsumerHeartbeat is the heartbeat of a member, with its subscription and the partitions that it owns. A nil field is
 // unchanged since the last heartbeat.
 type ConsumerHeartbeat struct {

@@ -10,6 +10,8 @@ import (
 	"tidemark/internal/kafka/metadata"
 )
 
+// If a group's coordinator moves while it initializes new partitions, they are assigned 30 seconds later.
+
 // ShareStart is the offset at which a share group begins to read a partition.
 type ShareStart struct {
 	kafka.TopicIDPartition

@@ -10,5 +10,8 @@
 // gets the same partition counts, tasks and texts from both brokers. Only the order within a bucket may differ,
 // so the assignor can break a tie between two members the other way.
 //
+// As in Kafka 4.3, a group's topology cannot change, and static membership, pattern subscriptions and warm-up tasks are
+// not supported. The client's num.standby.replicas has no effect; the group config streams.num.standby.replicas has.
+//
 // Source: Kafka 4.3.1 InternalTopicManager, StickyTaskAssignor, CurrentAssignmentBuilder; KIP-1071.
 package streams

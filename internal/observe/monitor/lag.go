@@ -10,6 +10,10 @@ import (
 	"tidemark/internal/observe/survey"
 )
 
+// The lag in records includes transaction markers and deleted records. The lag in seconds is 0 if only markers and
+// aborted records remain. Producers that write old timestamps inflate it, unless the topic uses LogAppendTime. If a
+// scrape cannot measure an offset, the group's lag is a lower bound, and is omitted if it would be 0.
+
 var (
 	groupLagRecords = ofGroups.gauge("tidemark_group_lag_records",
 		"Consumer lag: offsets between a group's committed offsets and the high watermarks.", "group")

@@ -13,6 +13,9 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
+// Metrics about directories, topics, partitions and groups are absent during startup and shutdown. They are also absent
+// if a disk hangs.
+
 var (
 	nodeReady = ofBroker.gauge("tidemark_ready",
 		"1 from the end of startup until shutdown begins. Kafka: BrokerState.")

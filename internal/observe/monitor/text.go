@@ -12,6 +12,9 @@ import (
 	"github.com/prometheus/common/expfmt"
 )
 
+// "promtool check metrics" objects to five of the names. Prometheus accepts them, and they are kept for existing
+// dashboards.
+
 // ContentType is the media type of the output of [Metrics.Scrape].
 const ContentType = "text/plain; version=0.0.4; charset=utf-8"
 

@@ -15,4 +15,6 @@
 //
 // Remote segments cost no requests to object storage: their times are estimated from the remote log metadata, until
 // [LoadRemoteIndexes] downloads their indexes.
+//
+// In a large log or a remote segment, a pause of less than about three index intervals can be invisible.
 package timeline

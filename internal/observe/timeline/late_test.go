@@ -15,7 +15,7 @@ import (
 // written is a part of a log, at the time at which the page says that it counts.
 type written struct{ ms, offsets, bytes int64 }
 
-// scanWhole reads the .log files and applies the rules in doc/guides/web-ui.md. An offset without a record counts
+// scanWhole reads the .log files and applies the rules by which the chart counts. An offset without a record counts
 // with the record before it, and so does a marker if the markers are ahead of the data.
 func scanWhole(t *testing.T, l *Log) (all []written) {
 	t.Helper()

@@ -7,6 +7,10 @@ import (
 	"tidemark/internal/observe/why"
 )
 
+// The sizes are those of the leaders' local logs, without replication. The partition counts follow the brokers'
+// metrics. kafka-topics can list more partitions, because it also counts offline ones as under-replicated and below min
+// ISR, and does not cap min.insync.replicas at the replication factor as a broker does.
+
 // figure is a key number on the overview page, with a link to the view that explains it.
 type figure struct {
 	Label, Value, Note string

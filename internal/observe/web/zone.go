@@ -9,6 +9,8 @@ import (
 	"tidemark/internal/human"
 )
 
+// If the node does not know the browser's zone, the page uses the current UTC offset, without daylight saving time.
+
 // zoneForm names the time zone in the header of a page, and shows the same page in another one.
 type zoneForm struct {
 	Name     string

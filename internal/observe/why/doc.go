@@ -18,5 +18,5 @@
 //   - A gap is something that should have been examined but could not be.
 //   - Names that end in Ms are Unix timestamps or durations in milliseconds. A timestamp of 0 is usually unknown.
 //
-// A rule reports nothing if the facts that it needs are unknown. doc/reference/why.md lists the conditions.
+// A rule reports nothing if the facts that it needs are unknown.
 package why

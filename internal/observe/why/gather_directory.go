@@ -21,6 +21,10 @@ import (
 	"tidemark/vfs"
 )
 
+// Of the causes for outages, controllers and rejected requests, a directory shows only full-disk, too-few-replicas
+// while the broker is running, and an offline-partition that has a missing directory or a broken link. Committed
+// offsets are compared only with the given logs, and sizes include every replica in them.
+
 // directorySampleBytes limits the total bytes that [DiagnoseDirs] samples from all logs.
 const directorySampleBytes = 1 << 30
 

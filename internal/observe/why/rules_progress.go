@@ -12,6 +12,9 @@ import (
 
 // These functions base the severity and the advice of other rules on a group's progress.
 
+// A broker judges how long a record has waited by its timestamp. If producers set old timestamps, stuck-offset and
+// never-commits can therefore appear between the arrival of a record and the consumer's next commit.
+
 // repeatedFailures is how many evictions or rejected commits without progress show that a consumer cannot recover.
 const repeatedFailures = 3
 

@@ -8,6 +8,9 @@ import (
 
 // This file applies the filter of a question to the findings. Nothing else does.
 
+// A filter can hide errors that may be related: those outside the area of --about, and those of groups whose
+// subscriptions are unknown. They are listed with the summary, but do not change the exit status.
+
 // listing says when a finding is listed. Some findings repeat another one in other terms, as an offline partition
 // repeats the finding about its broker, and not every question should show both.
 type listing int

@@ -19,6 +19,10 @@ import (
 	"tidemark/vfs"
 )
 
+// A log directory and a Tidemark broker show how far the cleaner has come. For Kafka, a backup or a single partition's
+// directory, any gap in the offsets from the start of the range on counts, which is sometimes too cautious. If the
+// topic's cleanup.policy is unknown too, the command looks for gaps only up to 10,000 offsets past the range.
+
 // CheckCompaction returns an omission if compaction has passed the end of a range, or else nil.
 // [logsearch.Compaction.Passed] has the rule.
 func CheckCompaction(fsys vfs.FS, t target.Target, settings *target.Settings, r Range,

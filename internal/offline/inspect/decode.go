@@ -13,6 +13,8 @@ import (
 	"tidemark/vfs"
 )
 
+// Values that are plain 64-bit numbers can resemble the wire format, and then count as undecoded.
+
 // DecodedRecord is a record with its decoded key and value. Each is nil unless it is in Confluent's wire format.
 type DecodedRecord struct {
 	Record

@@ -12,6 +12,9 @@ import (
 	"tidemark/vfs"
 )
 
+// Nothing shows when the deleted records were written, so a quiet topic can get the note about a deleted start although
+// it had no records in that time. For that reason the note never affects the exit status.
+
 // DescribeDeletedStart returns one note about all partitions in which a time range begins before the oldest remaining
 // record, or "" if there are none.
 func DescribeDeletedStart(fsys vfs.FS, targets []target.Target, configOf func(target.Target) commitlog.Config,

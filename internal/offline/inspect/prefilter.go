@@ -2,6 +2,9 @@ package inspect
 
 import "bytes"
 
+// A pattern is fastest if every match must contain some literal text. That is true of customer-17$ and error|fatal, but
+// not of (?i)error or \d{16}.
+
 // prefilter searches raw batches for the literals that a term requires. It looks for the rarest byte of each literal,
 // which is many times faster than a substring search. Byte frequencies are sampled from the first batch.
 type prefilter struct {

@@ -22,6 +22,11 @@ import (
 	"tidemark/internal/storage/tier"
 )
 
+// In the copy, transactions that were open at the chosen time stay open until they time out. kafka-delete-records stays
+// in effect, because its time is not recorded. --keep-deleted undoes it. If compaction has already processed records
+// from after the chosen time, the keys that they overwrote can be missing, including committed offsets. Share
+// partitions lose their state if the segments of __share_group_state are gone.
+
 // AsOfOptions describe the copy that [AsOf] makes.
 type AsOfOptions struct {
 	TimeMs int64 // records of this millisecond are included

@@ -16,6 +16,9 @@ import (
 	"tidemark/record"
 )
 
+// With fewer brokers than replicas, restored topics get one replica per broker, and stay writable regardless of
+// min.insync.replicas. __transaction_state is created again, so it needs a replication factor that fits.
+
 // BackupOptions describe the node that [FromBackup] creates. Only From, To and NodeID differ within a cluster.
 type BackupOptions struct {
 	From backup.Dir

@@ -21,6 +21,10 @@ import (
 	"tidemark/vfs"
 )
 
+// Without the broker's server.properties, the new node listens only on 127.0.0.1:9092, gets the dynamic default
+// log.retention.ms=-1, and keeps committed offsets until offsets.retention.minutes is lowered. A config that Kafka 4
+// rejects is translated or omitted, which never makes records expire sooner.
+
 // ConvertOptions describe a broker in ZooKeeper mode, and the node that [Convert] creates from it.
 type ConvertOptions struct {
 	// To is the absolute path of the new log directory. Several log directories are copied to its subdirectories 1, 2 and

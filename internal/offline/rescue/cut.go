@@ -23,6 +23,9 @@ import (
 	"tidemark/record"
 )
 
+// To undo a cut by offset before a broker has started, rename the cut-* file to the segment's name and run "log repair
+// --apply". Legacy message sets (magic 0 and 1) that lose a record are converted to record batches.
+
 // CutOptions select the records that [Cut] removes. If Offsets and Keys are set, a record must match both.
 type CutOptions struct {
 	Offsets [][2]int64 // ranges, each with its first and last offset

@@ -17,6 +17,8 @@ import (
 	"tidemark/record"
 )
 
+// A key that consists of a single Protobuf enum is detected only with --decode.
+
 // keyMatcher compares the keys of one topic with those that the user gave.
 type keyMatcher struct {
 	part     schemas.Part

@@ -25,6 +25,10 @@ import (
 	"tidemark/vfs"
 )
 
+// The log start offset is derived from the catalog, the leader epochs and the first segment, so deleted records can
+// reappear. Open transactions are aborted, even if they were committed in other partitions. Without a catalog, the
+// highest partition with objects is taken as the last.
+
 // RestoreOptions describe a bucket, and the node that [Restore] creates from it.
 type RestoreOptions struct {
 	Store         *objects.Store

@@ -14,6 +14,11 @@ import (
 	"tidemark/internal/offline/targetconfig"
 )
 
+// If the restored state is less than an hour old, a topic keeps its own limit, unless a partition would be left empty.
+// The broker then deletes only what it would have deleted anyway. A tiered topic keeps the old limit for its local
+// disk. Without the broker's --config, "log as-of" and "log undelete" turn off every inherited retention.ms if the
+// state is more than an hour old.
+
 // KeepRecords returns those of the needed changes that a restore makes to a topic, and the warnings about them. It
 // does not change a config that the user has set, so the restore is then incomplete.
 func KeepRecords(topic string, needed targetconfig.Changes, set map[string]string, kafkaConfigs shell.Command,

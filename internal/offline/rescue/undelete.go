@@ -18,6 +18,12 @@ import (
 	"tidemark/vfs"
 )
 
+// If a transaction ended after the deletion, the command appends its missing marker. If compaction has removed the
+// coordinator's decision, it aborts the transaction and prints a warning. A tiered topic gets its remote records back
+// only if Tidemark deleted it, because Kafka removes the objects immediately. Kafka does not keep the log start offset
+// of a deleted partition. If Kafka deleted the topic, and kafka-delete-records had deleted exactly up to the start of a
+// leader epoch, the deleted records in the oldest segment reappear.
+
 // UndeleteOptions select the topics that [Undelete] restores.
 type UndeleteOptions struct {
 	// Wanted selects topics by their old name and their id. If it is nil, all topics with directories are restored.

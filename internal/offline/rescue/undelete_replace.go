@@ -15,6 +15,10 @@ import (
 	"tidemark/internal/storage/tier"
 )
 
+// The renamed topic keeps its committed offsets, so a group that committed only there has no offset in the restored
+// topic. Its open transactions are aborted unless their commit was already decided. ACLs stay with the name. Tiered and
+// internal topics cannot be replaced.
+
 // replaceMarkerDir keeps brokers from starting while a topic is replaced, because it is not a valid partition directory
 // name. To free a name, Undelete treats the existing topic as deleted, and restores it under another name with the same
 // id. The directories and the metadata cannot change atomically, and a broker that started in between would create

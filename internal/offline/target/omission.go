@@ -7,6 +7,9 @@ import (
 	"tidemark/internal/human"
 )
 
+// Only what the user has selected can be omitted. Offset bounds narrow the selection. Time bounds do not, because a
+// record that could not be read can have any timestamp.
+
 // OmissionReason says why a result lacks some partitions or offsets.
 type OmissionReason string
 

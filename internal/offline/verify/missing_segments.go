@@ -12,6 +12,10 @@ import (
 	"tidemark/internal/storage/format/layout"
 )
 
+// Verify cannot detect a missing segment in the compacted part of a log, or the loss of records that were written after
+// the last checkpoint. If tiering was disabled with remote.log.delete.on.disable=true just before the broker stopped,
+// verify can report the first segments as missing. This is expected, and the broker does not treat it as a loss.
+
 // noSegment reports a directory without a segment. A broker always keeps at least an empty one.
 func (v *verifier) noSegment(p *partitionCheck) error {
 	t := p.target

@@ -14,6 +14,8 @@ import (
 	"tidemark/internal/storage/tier/state"
 )
 
+// With --bootstrap-server, repair cannot check whether "log undelete" could still restore a deleted topic.
+
 // fix is a change that resolves a finding, or a part of it.
 type fix struct {
 	partition tier.PartitionID

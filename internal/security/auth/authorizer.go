@@ -11,6 +11,8 @@ import (
 	"tidemark/internal/kafka/protocol"
 )
 
+// Unlike in Kafka, a user named * is an ordinary user.
+
 // Options configure an [Authorizer].
 type Options struct {
 	// Settings turns on ACLs. If it is nil, every client may do everything that ReadOnly allows.

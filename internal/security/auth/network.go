@@ -12,6 +12,8 @@ import (
 // Kafka parses CIDR ranges with Apache Commons Net, which accepts more forms than netip, such as leading zeros. This
 // file accepts them too, because a DENY whose range cannot be parsed would match no client.
 
+// IPv6 ranges never match IPv4 clients, and kafka-acls --remove compares hosts as text.
+
 // IsNetwork reports whether the host of an ACL is meant as a CIDR range, whether valid or not (KIP-1276).
 func IsNetwork(host string) bool { return strings.Contains(host, "/") }
 

@@ -9,6 +9,10 @@ package kerberos
 
 import "fmt"
 
+// The four AES encryption types are accepted regardless of permitted_enctypes. RC4 and DES are not supported.
+// sasl.kerberos.principal.to.local.rules cannot use lookaround or backreferences. The replay cache covers all
+// listeners, but does not survive a restart.
+
 // LoginModule is the JAAS class of GSSAPI.
 const LoginModule = "com.sun.security.auth.module.Krb5LoginModule"
 

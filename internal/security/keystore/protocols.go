@@ -7,6 +7,9 @@ import (
 	"strings"
 )
 
+// Cipher suites with DHE, AES_256_CBC_SHA256 or CBC_SHA384 are not supported. Those with RSA key exchange or another
+// CBC_SHA256 cipher work only if ssl.cipher.suites lists them.
+
 // chooseProtocols sets the versions and cipher suites. A version is offered only if a listed suite belongs to it.
 func (m *tlsMaterial) chooseProtocols() error {
 	versions, err := m.versions()

@@ -9,6 +9,9 @@ import (
 	"tidemark/internal/java/javaregexp"
 )
 
+// Mapping rules cannot use lookaround, backreferences, possessive quantifiers or combined character classes. Unlike in
+// Java, (?i) also applies to non-ASCII letters, and a RULE rejects subjects with line breaks.
+
 const maxRulesText = 64 << 10
 
 // rule is one entry of ssl.principal.mapping.rules. The zero rule is DEFAULT, which keeps the name.

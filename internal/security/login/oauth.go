@@ -17,6 +17,8 @@ import (
 	"tidemark/internal/security/oauth"
 )
 
+// The tools do not validate claims, and renew a token after 80% of its lifetime regardless of sasl.login.refresh.*.
+
 const (
 	oauthPackage    = securityPackage + "oauthbearer."
 	loginHandlerKey = "sasl.login.callback.handler.class"

@@ -11,6 +11,11 @@ import (
 	"tidemark/internal/base/await"
 )
 
+// If the nodes use OAuth or Kerberos, each needs the identity provider or the KDC at startup. It also needs the KDC
+// whenever a new host joins the cluster. A node renews its credentials when they are rejected, or after 80% of their
+// lifetime, so it tolerates an outage of the provider for the remaining 20%. sasl.login.refresh.window.factor and
+// sasl.kerberos.ticket.renew.window.factor change that fraction, up to 0.9.
+
 // Intervals between requests to an identity provider or a KDC.
 const (
 	minRenewalInterval = time.Second

@@ -15,6 +15,9 @@ import (
 	"tidemark/internal/security/keystore"
 )
 
+// For a private CA, the JAAS module takes ssl.truststore.* options. The broker honors HTTPS_PROXY and HTTP_PROXY, does
+// not follow redirects to other servers, and ignores the JVM's lists of allowed URLs and files.
+
 // Limits of a request to an identity provider.
 const (
 	maxResponse    = 1 << 20

@@ -15,6 +15,9 @@ import (
 	"time"
 )
 
+// For an unknown name, the server sends a fake salt with 4,096 iterations. A real user can still be told from a fake
+// one if it has another iteration count, or a salt that the kafka-* tools did not generate.
+
 // The SCRAM mechanisms, numbered as in the metadata.
 const (
 	ScramSHA256 int8 = 1

@@ -15,6 +15,11 @@ import (
 //
 // v0: KIP-107. v1: throttling. v2: flexible.
 
+// Deleted records remain in the files until their whole segment is removed. If Kafka has compacted that segment, it may
+// no longer show which of them were aborted. They can become readable again if an offline replica wins an unclean
+// election, if a replica that runs Kafka crashes within a minute, if the only replica loses its
+// log-start-offset-checkpoint, or in a restore from a bucket that has been unavailable since.
+
 // maxTierWait limits how long a slow object store delays the response.
 const maxTierWait = 5 * time.Second
 

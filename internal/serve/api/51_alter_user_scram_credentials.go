@@ -14,6 +14,10 @@ import (
 //
 // v0: KIP-554.
 
+// A credential that the nodes use cannot be deleted. The broker that receives the request protects its own users, and
+// the active controller protects those of all nodes that are connected to it. If the brokers have different
+// inter-broker users that they do not use for the controllers, another broker can delete one.
+
 func (a *API) alterUserScramCredentials(c *call, request *kmsg.AlterUserSCRAMCredentialsRequest) kmsg.Response {
 	alter := scramChanges(request)
 	err := error(kerr.ClusterAuthorizationFailed)

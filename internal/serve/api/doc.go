@@ -15,6 +15,12 @@
 //     functions named note… record them.
 //   - To charge a request is to count it against a client quota or a memory limit.
 //
+// Lists of log directories, transactions, ACLs, groups and their members have a stable order. If several
+// AddPartitionsToTxn requests for one transaction arrive at once, Tidemark handles them in turn. Kafka rejects all but
+// one with CONCURRENT_TRANSACTIONS. A timestamp below -1 in a batch that has to be recompressed gets INVALID_TIMESTAMP,
+// and an empty topic name in DescribeTopicPartitions gets INVALID_TOPIC_EXCEPTION; Kafka returns UNKNOWN_SERVER_ERROR
+// for both.
+//
 // Concurrency: Handle is called by many connections at once, in arrival order within one. A handler that must wait
 // (a long poll, acks=all) registers a callback with package replica, like a delayed operation in Kafka's purgatory; it
 // holds no goroutine.

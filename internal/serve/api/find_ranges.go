@@ -21,6 +21,9 @@ import (
 
 // FindRanges (Tidemark only) returns the offset ranges that may match a search.
 
+// The time of a search counts against request_percentage. For remote segments it does not, and the bytes also count
+// against remote.log.manager.fetch.max.bytes.per.second.
+
 var findRangesHandler = decoding(protocol.KeyFindRanges, 0, 0, (*API).findRanges)
 
 // A request searches its partitions in steps, whose work package commitlog limits. It begins no further step once it

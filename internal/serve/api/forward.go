@@ -16,6 +16,10 @@ import (
 	"tidemark/internal/serve/audit"
 )
 
+// With Tidemark controllers, a broker that forwards a metadata change waits up to 5 seconds until it has applied the
+// change itself, and only then responds. A client therefore finds a new topic on the broker through which it created
+// the topic.
+
 // Forwarder passes requests to the active controller on behalf of a client (KIP-590). See [quorum.Observer].
 type Forwarder interface {
 	Forward(ctx context.Context, client *protocol.Conn, h protocol.RequestHeader, body []byte) ([]byte, error)

@@ -20,6 +20,8 @@ import (
 	"tidemark/internal/security/auth"
 )
 
+// An entry is written after its change, so a crash between the two leaves a change without an entry.
+
 // none is the error code for success.
 const none int16 = 0
 

@@ -9,6 +9,8 @@ import (
 	"tidemark/internal/base/locks"
 )
 
+// On macOS, a node has no admission queues.
+
 // admissionQueue keeps the work of clients out of Go's run queue. The runtime has no priorities, so a heartbeat would
 // wait there for one request of every connection. It also polls its sockets only when a thread has nothing else to run,
 // or every 10 ms, so runtime.Gosched would not even let the heartbeat arrive.

@@ -9,6 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// The limit on unsent data does not cover data that has been sent but not acknowledged. A client that becomes
+// unreachable during a transfer can therefore hold a whole send buffer until TCP gives up.
+
 const (
 	// A read of at least largeRead bytes means that the connection is streaming.
 	largeRead = 32 << 10

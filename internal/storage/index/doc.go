@@ -17,6 +17,8 @@
 // An open index keeps a checksum of each page in memory, as far as it has written or read the file from its start. A
 // page that changes on disk afterwards is reported as corrupt when it is read again.
 //
+// APFS may allocate sparse files in full, which takes 20 MiB per partition unless segment.index.bytes is lowered.
+//
 // Concurrency: all methods are safe for concurrent use. Writers exclude each other. Once an index is loaded, readers do
 // not wait for a writer's I/O: they copy the entry count and the generation, and start over if the generation has
 // changed. Lock order: table.wmu, table.mu, then the locks of package filecache.

@@ -8,6 +8,8 @@
 // and replication-offset-checkpoint files. Partition directories belong to package commitlog, except for the log start
 // offset markers (startmarkers.go). The directory of the metadata log belongs to package metalog.
 //
+// Running out of file descriptors never takes a directory offline.
+//
 // Concurrency: a [Manager] is safe for concurrent use. Its lock guards the map of partitions and the state of the
 // directories, and is never held while a log is opened, flushed or closed. Lock order: Manager before Log.
 //

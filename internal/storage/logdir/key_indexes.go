@@ -11,6 +11,11 @@ import (
 	"tidemark/internal/storage/jobs/keyindexer"
 )
 
+// A broker builds no index while the disk is almost full, and tries again every five minutes. Segments that it uploads
+// meanwhile get none. For a listed topic, the broker builds the index again after compaction, truncation, repair or a
+// move, and uploads it with its segment. log cut rebuilds the index without the removed keys. log as-of and log export
+// do not copy it. Existing indexes stay in use after their topic has left the list, until their segments are deleted.
+
 // keyIndexBackoff is the time before a failed build is tried again.
 const keyIndexBackoff = 5 * time.Minute
 

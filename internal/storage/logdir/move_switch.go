@@ -8,6 +8,13 @@ import (
 	"tidemark/internal/storage/format/layout"
 )
 
+// While the broker switches to the finished copy, the partition's requests and all metadata changes wait for a few
+// syncs.
+//
+// A crash can leave two identical directories if the metadata disk is full or metadata.version is below 3.7-IV2.
+// Tidemark serves the one that the metadata specifies. Otherwise, and before Kafka starts, the operator has to delete
+// one of them.
+
 // PauseFunc calls fn while a partition's appends and reads and all metadata changes are blocked. fn may replace the
 // partition's log, so afterwards the partition must use the log, or the error, that [Manager.Log] returns. If the
 // partition cannot be paused at the moment, a PauseFunc returns commitlog.ErrClosed, and a move that is in progress

@@ -18,6 +18,10 @@ import (
 	"tidemark/internal/offline/scan"
 )
 
+// A search fetches remote matches over up to 16 connections to each broker. If the broker refuses one, the search
+// continues more slowly without these extra connections. It still needs up to three for its other requests, so
+// max.connections.per.ip must allow that many.
+
 // broker sends the requests for the partitions that one node leads.
 type broker struct {
 	cluster *Cluster

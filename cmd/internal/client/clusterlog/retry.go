@@ -12,6 +12,10 @@ import (
 	"tidemark/cmd/internal/cli"
 )
 
+// A partition fails if its log is truncated or its topic is created again. With Kafka before 2.8, this can go
+// unnoticed. On Kafka, a search reports a corrupt batch and skips it. On Tidemark, the partition fails at that offset
+// after the timeout.
+
 // The failures that are final.
 var (
 	errForbidden error = forbiddenError{}

@@ -15,6 +15,11 @@ import (
 	"tidemark/record"
 )
 
+// To create a restore point, a run needs one round trip to the transaction coordinators during which no relevant
+// transaction ends. A transaction is relevant if it writes to a selected topic or commits offsets for one. By
+// calculation, a run stops succeeding at about eight transactions per round trip, such as 1,000 per second over a link
+// of 8 ms. For transaction version 1, a round trip must also be shorter than a transaction.
+
 // findCut first tries all transactions, and then only those that can affect the topics of the point. If that fails
 // too, it omits the topics whose transactions prevent a cut.
 func (p *pass) findCut(failed *failures) *cut.Cut {

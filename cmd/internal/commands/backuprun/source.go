@@ -11,6 +11,9 @@ import (
 	"tidemark/record"
 )
 
+// The backup reads __consumer_offsets and __transaction_state in Kafka's format, and another broker or a managed
+// service may not offer them. Without __consumer_offsets, the backup has no group's position.
+
 // sourceLog is a partition of the cluster, in the leader epoch in which a pass has opened it.
 type sourceLog struct {
 	name   kafka.TopicPartition

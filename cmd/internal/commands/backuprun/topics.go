@@ -13,6 +13,9 @@ import (
 
 // This file decides which partitions a pass has, while topics are created and deleted.
 
+// If a topic is omitted from a point, its committed offsets and its part of each transaction are omitted too. No point
+// is added while a partition of __transaction_state is offline, or while a running broker is unreachable.
+
 // wants excludes the metadata of tiered storage, because remote records are copied like local ones.
 func (r *run) wants(topic string) bool {
 	return topic != tier.MetadataTopic && topic != kafka.MetadataTopic && (kafka.IsInternalTopic(topic) || r.Wanted(topic))

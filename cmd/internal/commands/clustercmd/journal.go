@@ -12,6 +12,10 @@ import (
 	"tidemark/internal/broker/settings"
 )
 
+// While the journal exists, kafka-configs.sh before Kafka 4.0 cannot alter the cluster defaults. A service that
+// restricts broker configs, such as MSK Express or Redpanda, is expected to reject the journal, so that only --throttle
+// none works there.
+
 // The journal is a set of cluster-wide dynamic broker configs. Brokers accept unknown keys, because a plugin might use
 // them, but never reveal their values. So an entry is stored entirely in its key: the prefix, a kind, and fields, which
 // are separated by slashes.

@@ -12,6 +12,8 @@ import (
 	"tidemark/internal/human"
 )
 
+// If a Deny ACL hides a topic that has no replica on a live broker, the command cannot detect that topic.
+
 // configAccess is what a run may do with the cluster's configs. Below writeConfigs, it has no journal, throttle or
 // cordon, which only --throttle none allows.
 type configAccess int

@@ -13,6 +13,11 @@ import (
 
 // The rules in this file decide which moves fit on the disks. They do no I/O.
 
+// The checks of the free space need a running command and an active controller. Moves to a broker that does not report
+// its free space, like Kafka before 3.3, are not checked. Future growth is not predicted. For a tiered topic, only
+// local segments count and move. A plan that is too large for a shared volume stops partway. A move that adds its
+// replicas one at a time is rejected by the controller if one of the old replicas is on an unregistered broker.
+
 const (
 	// spaceTimeout is how long a lack of space must last before the command acts on it.
 	spaceTimeout = 15 * time.Second

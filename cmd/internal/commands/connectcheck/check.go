@@ -27,6 +27,10 @@ import (
 	"tidemark/internal/observe/why"
 )
 
+// A client has no history, so slow-consumer, stuck-offset and streams-not-ready need --for. A missing permission does
+// not change the exit status, unless it hides the given --group or --topic, or a topic to which that group subscribes.
+// The check tests only the listener of the first working bootstrap server.
+
 // DefaultTimeout is the default of [Options.Timeout].
 const DefaultTimeout = 5 * time.Second
 

@@ -19,6 +19,10 @@ import (
 	"tidemark/internal/storage/format/checkpoint"
 )
 
+// Commands run in /, so relative paths from Confluent's image need the working directory /home/appuser. Bitnami's
+// setup.sh writes no file here, because the broker formats its own directories. Scripts in /docker-entrypoint-initdb.d
+// run before the first startup. kafka-server-start.sh FILE --override key=value ignores the variables.
+
 func (c *commands) start(ctx context.Context, edited string) error {
 	if err := c.runInitScripts(ctx); err != nil { // first, because the scripts may write settings
 		return err

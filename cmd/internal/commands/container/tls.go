@@ -9,6 +9,8 @@ import (
 	"strings"
 )
 
+// With Bitnami's variables, a PEM key and its certificate are read only at startup.
+
 // secretsDir is where the Apache and Confluent images expect keystores, truststores and their password files.
 const secretsDir = "/etc/kafka/secrets"
 

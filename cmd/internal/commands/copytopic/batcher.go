@@ -7,6 +7,10 @@ import (
 	"tidemark/record"
 )
 
+// Only these batches are encoded again, with the same codec: those with offset gaps, with LogAppendTime, with a delete
+// horizon or in an old message format; those above the target's max.message.bytes, which are split; and long runs of
+// small batches, which are merged.
+
 const (
 	// maxEncodedBytes limits the uncompressed records of a batch that is encoded again. It is roughly Kafka's default for
 	// max.message.bytes.

@@ -10,7 +10,10 @@ import (
 	"tidemark/internal/broker/ids"
 )
 
-// checkpoint is the progress of one partition. doc/internals/format.md describes when it is saved.
+// copy-topic saves a checkpoint before each group of batches. A restore saves one only at the start of a partition that
+// does not begin at offset 0, when it gets a new producer epoch, and at the end.
+
+// checkpoint is the progress of one partition.
 type checkpoint struct {
 	// Start and Next are source offsets. The records in [Start, Next) have been copied to the target.
 	Start       int64     `json:"start"`

@@ -19,6 +19,9 @@ import (
 	"tidemark/internal/offline/targetconfig"
 )
 
+// A read-only broker deletes nothing, so it counts as a source with unlimited retention, and so does a topic whose
+// configs the user may not describe.
+
 // describeConfigs also reports whether the broker applies the configs. One in read-only mode does not.
 func (t *topic) describeConfigs(ctx context.Context) (configs targetconfig.Configs, applied bool, err error) {
 	err = t.retry(ctx, func() error {

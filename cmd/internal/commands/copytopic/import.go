@@ -14,6 +14,10 @@ import (
 	"tidemark/internal/offline/scan"
 )
 
+// The protection against overlapping runs fails if the cluster does not allow idempotent producers, or if the broker
+// expires the producer id while both runs are writing. If the records are older than a day, the broker expires the id
+// at its next check, by default every ten minutes. The command then reports the duplicates as records of other clients.
+
 // ImportGroupPrefix begins the name of the group that stores the state of an [Import].
 const ImportGroupPrefix = "tidemark-restore-"
 

@@ -12,6 +12,9 @@ import (
 	"tidemark/internal/kafka"
 )
 
+// Later releases must derive the same group and the same hashes of the selection and of --again, or they would repeat a
+// replay.
+
 // ReplaySource is a partition with selected records.
 type ReplaySource struct {
 	Topic     string `json:"topic"`

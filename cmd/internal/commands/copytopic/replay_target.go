@@ -15,6 +15,9 @@ import (
 	"tidemark/internal/offline/targetconfig"
 )
 
+// The target's settings never include the credentials of --command-config if --target-server or --target-config is
+// given. If the partition counts differ, a record without a key goes to its source partition modulo the count.
+
 // findConfigs asks for the configs of the target, or for those that it would get.
 func (r *Replay) findConfigs(ctx context.Context) (err error) {
 	defer func() { r.maxBytes = maxBatchBytes(r.configs) }()

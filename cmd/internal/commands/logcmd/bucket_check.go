@@ -23,6 +23,9 @@ import (
 	"tidemark/internal/storage/tier/catalog"
 )
 
+// The file in TIDEMARK_COMMAND_CONFIG never supplies the address for verify and repair, because the cluster has to be
+// the one that owns the bucket.
+
 const bucketHelp = `For tiered storage, specify the bucket (s3://BUCKET/PREFIX or a directory of objects) and a
 source of remote log metadata: all log directories of a single node, or --bootstrap-server for
 a running node or cluster. With such a source, the bucket can also come from --config.`

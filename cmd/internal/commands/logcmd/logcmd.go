@@ -25,6 +25,10 @@ import (
 	"tidemark/internal/storage/tier/catalog"
 )
 
+// Memory use does not depend on the size of the files. A command needs up to 1 KiB per segment, plus
+// tidemark.remote.cache.bytes for remote segments. With preallocate=true, the .log file of a running broker's active
+// segment has an unused part. Commands read that part too, and stats counts it in the size.
+
 const logHelp = `These commands work on the log directories of Kafka or Tidemark. A directory can belong to a
 running or stopped broker, or be a copy, a snapshot, or what is left of a failed disk.
 

@@ -9,6 +9,8 @@ import (
 	"tidemark/internal/human/printable"
 )
 
+// A repeated run reports the selection of the first run, or of the latest one with --catch-up.
+
 // replaySourceResult counts the selected records of a partition.
 type replaySourceResult struct {
 	Type        string `json:"type"` // "source"
@@ -19,7 +21,7 @@ type replaySourceResult struct {
 	EndOffset   int64  `json:"endOffset"`
 }
 
-// replayResult describes the whole replay. doc/reference/commands.md describes its fields.
+// replayResult describes the whole replay.
 type replayResult struct {
 	Type         string            `json:"type"` // "replay"
 	Topic        string            `json:"topic"`

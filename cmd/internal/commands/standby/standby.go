@@ -17,6 +17,10 @@ import (
 	"tidemark/cmd/internal/cli"
 )
 
+// A partition can be on only one standby. New partitions of a topic that is on a standby get one replica more than
+// usual, because the controller counts the standby's replica in the replication factor. For tiered topics, a standby
+// needs the cluster's remote storage configs.
+
 const help = `A standby is a broker that runs with tidemark.membership=standby. It replicates
 topics, but never becomes a leader and never joins the ISR.
 

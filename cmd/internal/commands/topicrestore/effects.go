@@ -16,6 +16,8 @@ import (
 	"tidemark/internal/offline/rescue"
 )
 
+// The plan cannot count what a group processed between the restore point and the deletion.
+
 // GroupEffect says what a restore means for the consumers of a group.
 type GroupEffect struct {
 	Type     string `json:"type"` // "group"

@@ -14,6 +14,9 @@ import (
 	"tidemark/record"
 )
 
+// A restore refuses to start while a group is active, because a running consumer would skip records or process them
+// again. It cannot detect consumers that assign their own partitions.
+
 // GroupOffset is the position of a group in a partition.
 type GroupOffset struct {
 	Topic     string `json:"topic"`

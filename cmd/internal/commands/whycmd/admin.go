@@ -20,6 +20,9 @@ import (
 	"tidemark/internal/security/keystore"
 )
 
+// Without a scheme in --admin, the command detects TLS before it sends the token, but only https:// prevents a
+// downgrade.
+
 // adminPort is the admin port of a running broker.
 type adminPort struct {
 	address, tokenFile string

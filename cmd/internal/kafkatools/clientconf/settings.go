@@ -15,6 +15,9 @@ import (
 	"tidemark/internal/java/properties"
 )
 
+// The tools add request.timeout.ms to the time for which a request allows the broker to wait, so a Produce request can
+// take twice that timeout.
+
 // Settings holds the checked settings of a client, with Kafka's defaults.
 type Settings struct {
 	Given   cli.Properties    // only what the user has set

@@ -18,6 +18,8 @@ import (
 	"tidemark/internal/base/lists"
 )
 
+// kafka-console-consumer without --group joins a group only if a config requires one, so it usually needs no group ACL.
+
 // ConsoleTool is Kafka's ConsoleConsumer, which prints the records of topics.
 var ConsoleTool = cli.Tool{
 	Name:  "kafka-console-consumer",

@@ -8,6 +8,8 @@ import (
 	"tidemark/cmd/internal/cli"
 )
 
+// Records in a pipe's buffer count as accepted, so --max-messages is safer than a pipe to head.
+
 // ShareConsoleTool is Kafka's ConsoleShareConsumer.
 var ShareConsoleTool = cli.Tool{
 	Name:  "kafka-console-share-consumer",

@@ -11,6 +11,9 @@ import (
 	"tidemark/internal/human/shell"
 )
 
+// The command that undoes a reset restores neither the metadata of a commit, nor a share group's acknowledgments, nor
+// deleted internal topics. An offset that retention has passed becomes the start of the log.
+
 // explainUndo prints a shell command that restores the previous offsets in the partitions of a plan. It is called
 // before the commit, because a commit that fails or times out may still have changed some offsets.
 func (c *client) explainUndo(t groupType, plan resetPlan) {

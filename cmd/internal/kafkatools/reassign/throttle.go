@@ -13,6 +13,9 @@ import (
 	"tidemark/internal/base/lists"
 )
 
+// As in Kafka, a topic's list of throttled replicas is limited to 32,767 bytes, or about 5,000 replicas. If it is
+// longer, the broker closes the connection and this tool keeps retrying.
+
 const (
 	leaderRate       = "leader.replication.throttled.rate"
 	followerRate     = "follower.replication.throttled.rate"

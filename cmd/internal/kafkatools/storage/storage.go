@@ -29,6 +29,10 @@ import (
 	"tidemark/vfs"
 )
 
+// kafka-storage requires a log directory in the config file, because Kafka and Tidemark have different default
+// directories. Against Kafka 3.9 and 4.0, --release-version leaves kraft.version unchanged, because those releases
+// would record the new version without making the quorum dynamic.
+
 // Tool is Kafka's StorageTool.
 var Tool = cli.Tool{
 	Name:    "kafka-storage",

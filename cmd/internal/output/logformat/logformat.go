@@ -13,6 +13,9 @@ import (
 	"tidemark/internal/human/printable"
 )
 
+// With the JSON format, everything on standard error is JSON, except for a crash of the Go runtime. Standard output
+// remains text, because scripts wait there for "tidemark is ready on".
+
 // Variable is the environment variable that selects the format, for containers and services.
 const Variable = "TIDEMARK_LOG_FORMAT"
 

@@ -7,6 +7,14 @@
 // A rejection is an *[Error] with one of the Err… reasons, which package api maps to wire codes, and the text that
 // Kafka sends. A command for several things (topics, resources) rejects each separately, in its result.
 //
+// Other differences from Kafka:
+//
+//   - The leaders of new partitions rotate over brokers instead of racks. Replicas are still spread across racks.
+//   - A broker in controlled shutdown never gets new replicas, even after a controller restart.
+//   - A pause of the controller's own process does not count against broker sessions.
+//   - The controller cannot perform a ZooKeeper migration, but preserves the record of a finished one.
+//   - A rejected UpdateFeatures request changes nothing. Kafka may upgrade kraft.version before it finds the error.
+//
 // Concurrency: a Controller has no state; Decide may be called from any
 // goroutine, but two decisions on the same image may contradict each other.
 //

@@ -9,6 +9,11 @@ import (
 	"tidemark/vfs"
 )
 
+// If a single node has used up its reserve, or has started without any free space, it cannot store config changes, and
+// a restart would lose them. In that state, deleting a topic is the only metadata change that it accepts, and a new
+// idempotent producer may get no id. If the node crashes before the deletion reaches the disk, the topic comes back
+// empty.
+
 // UseMemory redirects all later writes to memory. Without that, a single node on a full disk could neither start nor
 // delete a topic to free space. Load or Reopen must follow.
 func (s *Standalone) UseMemory(cause error) {

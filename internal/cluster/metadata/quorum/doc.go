@@ -28,6 +28,15 @@
 //
 // The first goroutine takes no lock that a replay or a snapshot holds, so large metadata cannot cause an election.
 //
+// In a mixed quorum, kafka-metadata-quorum shows a Tidemark controller as lagging while a Kafka controller is active,
+// and the second Kafka controller to stop may log "Graceful shutdown of RaftClient failed". Both are harmless. If all
+// controllers are replaced at once, and Kafka has added or removed a voter since its last election, Tidemark's first
+// election needs a majority of the previous voters.
+//
+// Unlike in Kafka, voters are identified by node id. After a disk or an address changes, a dynamic quorum updates
+// itself without remove-controller and add-controller. Adding or removing a voter fails unless a majority of the
+// resulting quorum responds. A new voter must run Tidemark, and must not share its id with a separate broker.
+//
 // Concurrency: all methods are safe for concurrent use.
 //
 // Kafka voters get responses to Vote, BeginQuorumEpoch and EndQuorumEpoch, but never a vote. The Vote of a Kafka 3

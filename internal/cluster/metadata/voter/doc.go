@@ -29,6 +29,9 @@
 // No checksum covers a batch's leader epoch either. That of a final leader change is compared with
 // leader-epoch-checkpoint or a snapshot. If those are lost too, only quorum-state limits it.
 //
+// In the simulation, only a minority of the voters loses files at a time. A loss during a voter change can stop the
+// quorum, so runs that allow one do not check that it recovers.
+//
 // Concurrency: the package has no sockets, timers or goroutines. One goroutine at a time may call it for one log. While
 // a [Voter] is in use, nobody else may append to that log, truncate it or commit.
 //

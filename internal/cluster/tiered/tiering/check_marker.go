@@ -19,6 +19,10 @@ import (
 	"tidemark/vfs"
 )
 
+// A chown or chmod of meta.properties makes a directory look like a copy. So does a crash just after a directory with a
+// lost log has received a new id. Attaching a volume to another machine does not make it a copy. A fresh copy of a
+// cleanly stopped Kafka node can be mistaken for the original, unless the copy preserves modification times.
+
 const (
 	// markerLifetime is long enough for a restart. It is kept short because a restored disk snapshot cannot be told apart
 	// from the original disk.

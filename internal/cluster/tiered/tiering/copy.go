@@ -12,6 +12,9 @@ import (
 	"tidemark/internal/storage/tier/upload"
 )
 
+// If a partition has only one replica, corrupt batches are uploaded unchanged, with a warning. Otherwise a corrupt
+// segment blocks all further uploads until it is repaired.
+
 // copier is the state of the copy job during one term (a leader epoch in which this node leads).
 type copier struct {
 	// halted is a failure that every further attempt would repeat.

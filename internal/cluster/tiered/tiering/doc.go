@@ -30,5 +30,13 @@
 //
 // Locks: Manager.mu is never held during I/O or a call into a replica. [Manager.RemoteLog] does not take it.
 //
+// If all replicas have lost their checkpoints, deleted records that are still in a remote segment return. A follower
+// that is elected while it initializes its log from the bucket can keep a hanging transaction.
+//
+// Unlike in Kafka, a lookup of the maximum timestamp searches both tiers, and a gap between remote segments is an
+// error, so that consumers cannot skip records unnoticed. A follower that must truncate below its first local segment
+// initializes its log again, whereas Kafka moves its log start offset there, and would delete the older remote segments
+// as a leader.
+//
 // Source: Kafka 4.3.1 RemoteLogManager.
 package tiering

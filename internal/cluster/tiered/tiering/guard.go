@@ -14,6 +14,9 @@ import (
 	"tidemark/internal/storage/tier"
 )
 
+// Kafka writes no catalogs, so a Kafka cluster is never recognized as another owner. A restored cluster keeps its
+// leader epochs if its controllers run Kafka and it is not behind the bucket.
+
 const (
 	parallelChecks = 16
 	// checkWait is how long appends wait for a check, counted from its start.

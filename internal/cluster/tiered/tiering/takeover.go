@@ -15,6 +15,12 @@ import (
 	"tidemark/internal/storage/tier/catalog"
 )
 
+// As in Kafka, an uncleanly elected leader continues at the end of its own log, unless that log is empty. It reuses the
+// offsets of later remote segments, which stay in the bucket as another history. DeleteRecords may have removed records
+// that the new leader lacks and that were never uploaded. In that case, the leader continues at the bucket's log start
+// offset. It drops its local records, because they are older and the request deleted them too. A cluster that starts
+// from a disk snapshot does the same, unless it is started with tidemark.remote.recovery=local.
+
 // takeOver makes this cluster the owner of a partition's remote segments. The log must not be behind the bucket.
 func (c *bucketCheck) takeOver(other *catalog.Catalog) error {
 	if err := c.raiseEpoch(other.LeaderEpoch); err != nil || c.o.Recovery != config.RecoveryBucket {

@@ -22,6 +22,15 @@ import (
 	"tidemark/internal/kafka/metadata"
 )
 
+// A record counts toward the group's lag until its DLQ record is replicated. A DLQ record stays pending for as long as
+// a retriable error lasts, such as NOT_ENOUGH_REPLICAS or an outage of the remote storage that holds the original.
+// After a leader change, the new leader writes the pending DLQ records when the group next fetches, so duplicates are
+// possible. Resetting or deleting the group's offsets discards the pending DLQ records. When the lock of the last
+// delivery attempt expires, offsets that hold no user record, such as transaction markers, get DLQ records too.
+//
+// Kafka drops a DLQ record after five attempts, and one bad record affects the rest of its batch there. Unlike Kafka, a
+// broker does not check its Write permission for a partition that it leads itself.
+
 const (
 	// warnAfter is how long retries go on without a warning. It is longer than the election after a broker failure.
 	warnAfter = 30 * time.Second

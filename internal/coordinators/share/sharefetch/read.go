@@ -12,6 +12,10 @@ import (
 	"tidemark/record"
 )
 
+// Unlike in Kafka, delivery with read_committed continues after an aborted transaction that has
+// share.partition.max.record.locks records or more. Kafka counts those records as in flight, and can stop delivering
+// from the partition.
+
 func (f *Fetch) readRequest(offset int64, maxBytes int) replica.ReadRequest {
 	r := replica.ReadRequest{Offset: offset, LeaderEpoch: replica.NoEpoch, LastFetchedEpoch: replica.NoEpoch,
 		MaxBytes: maxBytes, Replica: replica.Consumer, Partitions: len(f.parts)}

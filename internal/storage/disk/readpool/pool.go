@@ -16,6 +16,9 @@ import (
 	"tidemark/vfs"
 )
 
+// The limits of a pool also cap the speed of a replay: if a read takes 20 ms, the 4 MiB that can be in flight give
+// about 200 MB/s. Index searches and timestamp lookups do not count toward them.
+
 // The limits of one log directory.
 const (
 	// maxBytes limits the bytes in flight, and with that the time that a write spends behind reads in the disk's queue.

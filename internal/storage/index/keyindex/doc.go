@@ -7,4 +7,7 @@
 // Whatever the size of the segment, a search reads the footer, one directory entry, one bucket and the matching blocks.
 // Each page of 512 bytes has its own checksum, and a fingerprint ties the file to one state of the log, so the file
 // needs no sync. doc/internals/format-tidemark.md describes the layout.
+//
+// An index does not count toward retention.bytes. A build needs up to 8 bytes of temporary disk space per record. A
+// segment that is edited but keeps its size and modification time needs its index deleted.
 package keyindex

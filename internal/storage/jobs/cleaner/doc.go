@@ -29,4 +29,10 @@
 //   - A pass is one iteration of a thread: it chooses a log, runs a round on it, and applies retention.
 //   - A group is a run of segments that a round merges into one.
 //   - The delete horizon of a batch is the time from which its tombstones or its marker may be removed.
+//
+// In segments that either broker has compacted, Kafka's kafka-dump-log reports non-consecutive offsets, and time index
+// mismatches for empty batches (log timestamp: -1). These are not corruption.
+//
+// Unlike Kafka's cleaner, this one handles negative timestamps and old message formats, and a change of log.cleaner.*
+// does not interrupt a running compaction.
 package cleaner

@@ -20,6 +20,9 @@ import (
 // them. A node that ran on an old copy of its directories has also reused epochs, so the contents of overlapping
 // segments are compared too.
 
+// Only a listing of all objects finds every history. A reader that starts from the catalog can miss one that ends more
+// than 16 segments before the newest.
+
 // Branch holds the segments of a diverged history that are not part of the log, sorted by end offset.
 type Branch []tier.Segment
 

@@ -12,6 +12,9 @@ import (
 	"tidemark/internal/storage/tier/download"
 )
 
+// Segments that were uploaded without a key index never get one. With compression or encryption, each match downloads a
+// whole chunk. For an encrypted segment with a match, a broker also downloads the whole offset and time index.
+
 // A key index is a separate object, because the manifest cannot describe it. A header takes the place of the manifest:
 //
 //	bytes  0          8            24             32
