@@ -65,7 +65,7 @@ func TestGuide(t *testing.T) {
 	}
 	paths := strings.NewReplacer("/var/lib/kafka", live, "/backup/kafka", backup, "report.html", t.TempDir()+"/r.html")
 	examples := regexp.MustCompile("(?m)^\\$ (.*)\n((?:[^$`].*\n)*)").FindAllStringSubmatch(guide, -1)
-	if len(examples) < 14 {
+	if len(examples) < 10 {
 		t.Fatalf("found only %d commands", len(examples))
 	}
 	for _, example := range examples {

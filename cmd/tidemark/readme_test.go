@@ -20,19 +20,31 @@ var consoleStep = regexp.MustCompile("(?m)^\\$ ((?:.*[\\\\|]\n)*.*)\n((?:[^$`\n]
 
 func TestReadmeExample(t *testing.T) { followPage(t, manual.Read(t, "README.md"), 2) }
 
-func TestGettingStarted(t *testing.T) { followPage(t, manual.Read(t, "doc/getting-started.md"), 11) }
+func TestGettingStarted(t *testing.T) { followPage(t, manual.Read(t, "doc/getting-started.md"), 7) }
 
 func TestTimestampLookupsPage(t *testing.T) {
-	followPage(t, manual.Read(t, "doc/timestamp-lookups.md"), 9)
+	followPage(t, manual.Read(t, "doc/timestamp-lookups.md"), 12)
+}
+
+// readOrders returns the steps that create what the examples of consumer groups assume: three orders, of which the
+// group billing has read some.
+func readOrders(count int) string {
+	return fmt.Sprintf(`$ tidemark kafka-topics --bootstrap-server %s --create --topic orders
+Created topic orders.
+$ printf 'paid\nshipped\ncancelled\n' | tidemark kafka-console-producer --bootstrap-server %[1]s --topic orders
+$ tidemark kafka-console-consumer --bootstrap-server %[1]s --topic orders --group billing \
+    --from-beginning --max-messages %d
+… Processed a total of %[2]d messages
+`, defaultListen, count) + "```\n"
 }
 
 func TestReplayGuide(t *testing.T) {
 	const heading = "## Replay a consumer group: reset offsets to a timestamp"
-	followPage(t, manual.Under(t, "doc/guides/consumer-groups.md", heading), 6)
+	followPage(t, readOrders(3)+manual.Under(t, "doc/guides/consumer-groups.md", heading), 6)
 }
 
 func TestConsumerLagGuide(t *testing.T) {
-	followPage(t, manual.Under(t, "doc/guides/consumer-groups.md", "## Check consumer lag"), 6)
+	followPage(t, readOrders(2)+manual.Under(t, "doc/guides/consumer-groups.md", "## Check consumer lag"), 5)
 }
 
 // followPage runs the commands of a page in a shell, in the root of the checkout, and compares their output. The broker

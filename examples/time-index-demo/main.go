@@ -1,5 +1,5 @@
-// Command time-index-demo produces the 300 records of doc/getting-started.md, one per batch, with timestamps one second
-// apart.
+// Command time-index-demo produces the 300 records of doc/timestamp-lookups.md, one per batch, with timestamps one
+// second apart.
 //
 //	go run ./examples/time-index-demo [BOOTSTRAP-SERVER [BASE-TIMESTAMP-MS]]
 package main

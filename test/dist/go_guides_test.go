@@ -23,17 +23,17 @@ const faultImports = `import (
 func TestGoExamplesOfTheGuides(t *testing.T) {
 	t.Parallel()
 	all := examples(t, "doc/guides/go.md", "go")
-	first, last := all[0], all[len(all)-1]
+	first, library := all[0], examples(t, "doc/guides/go-library.md", "go")[0]
 	header, body, _ := strings.Cut(first, "func TestOrders")
 	setup, _, _ := strings.Cut(body, "\n\n")
 	faults := strings.Replace(header, "import (\n", faultImports, 1)
-	for i, example := range all[1 : len(all)-1] {
+	for i, example := range all[1:] {
 		faults += fmt.Sprintf("func TestFault%d%s\n%s}\n", i, setup, example)
 	}
 
 	dir, module := t.TempDir(), run(t, "go", "list", "-m")
 	args := []string{"go", "test", "-vet=off", "-v"}
-	for i, source := range []string{first, faults, last} {
+	for i, source := range []string{first, faults, library} {
 		file := fmt.Sprintf("%s/example%d_test.go", dir, i)
 		write(t, file, strings.ReplaceAll(source, `"tidemark`, `"`+module), 0o644)
 		args = append(args, file)

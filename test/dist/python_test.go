@@ -36,7 +36,7 @@ func TestPython(t *testing.T) {
 		p.testEndings(t, slices.Concat(endings, own))
 	})
 	t.Run("examples", func(t *testing.T) {
-		for _, page := range []string{"README.md", testsGuide, "packaging/python/README.md"} {
+		for _, page := range []string{testsGuide, "packaging/python/README.md"} {
 			for _, example := range examples(t, page, "python") {
 				write(t, p.dir+"/example.py", example, 0o644)
 				if strings.Contains(example, "def test_") {

@@ -11,8 +11,7 @@
 //
 // TestOverlappingFaults starts faults before the earlier ones have ended, but leaves one good copy of each committed
 // record. A seed can fail, rarely, by removing the only copy of uncommitted records, after which the leader waits for
-// accept-loss. If a broker that has lost segments warns that it may have missed a tombstone, the test lets it copy that
-// log again. Without fsync, its elections wait for all replicas, because the good copy may return last. Half of the
+// accept-loss. Without fsync, its elections wait for all replicas, because the good copy may return last. Half of the
 // seeds with fsync do not wait, and there no disk drops the synced end of a log, because
 // doc/guides/offline-partitions.md describes that as a limit.
 //

@@ -113,7 +113,7 @@ func (r *classResults) save(t *testing.T, dir string) {
 	check(t, os.Rename(path+".new", path))
 }
 
-// summarize logs the table for doc/reference/compatibility.md.
+// summarize logs a table of the results.
 func summarize(t *testing.T, dir string, classes []string, expected map[string]expectedFailures) {
 	counts := map[string]int{}
 	var finishedClasses, onSingleNode, total int

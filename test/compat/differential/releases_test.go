@@ -13,8 +13,8 @@ import (
 	"tidemark/record"
 )
 
-// This file allows for the fixes that Tidemark takes from later releases of Kafka (doc/reference/compatibility.md), for
-// its more specific errors (doc/reference/differences.md), and for the changes in Kafka 4.4 that it does not follow.
+// This file allows for the fixes that Tidemark takes from later releases of Kafka, for its more specific errors, and
+// for the changes in Kafka 4.4 that it does not follow.
 
 // alignReleases removes the known differences from Kafka's and Tidemark's responses. req is Tidemark's request.
 func (w *wireTest) alignReleases(t *testing.T, req kmsg.Request, trees [2]any) {

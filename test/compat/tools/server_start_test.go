@@ -41,7 +41,7 @@ func TestServerStart(t *testing.T) {
 		}
 		return regexp.MustCompile(`INFO .*Kafka Server started.*`).FindString(p.Log())
 	}
-	// The two statuses differ on purpose; see doc/reference/kafka-tools.md.
+	// The two statuses differ on purpose: after SIGTERM, Tidemark exits with 0 instead of 143.
 	want := recording.Value(t, c.recording, "the log line of a start", func() string {
 		return serve(143, "java", c.java.ServerArgs(file, 256)...)
 	})

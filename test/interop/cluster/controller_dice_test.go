@@ -50,7 +50,7 @@ func (d dice) someBrokers(n int) (ids []int32) {
 }
 
 // isAssignable reports whether both controllers accept a broker in a manual assignment. Only Tidemark accepts one whose
-// directories are all cordoned; see doc/reference/differences.md.
+// directories are all cordoned.
 func (d dice) isAssignable(broker int32) bool {
 	b := d.image.Broker(broker)
 	return b == nil || len(b.CordonedLogDirs) == 0 || len(lists.Without(b.LogDirs, b.CordonedLogDirs)) > 0

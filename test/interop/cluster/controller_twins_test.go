@@ -112,13 +112,13 @@ func TestSameDecisions(t *testing.T) {
 		for i, w := range twins {
 			req = dice{rand.New(rand.NewPCG(seed, uint64(step))), w.image}.request(step / 100)
 			if create, ok := req.(*kmsg.CreateTopicsRequest); ok && create.ValidateOnly && w.hasLeavingBroker() {
-				continue // Kafka may pick that broker, by chance; see doc/reference/differences.md
+				continue // Kafka may pick that broker, by chance
 			}
 			if w.returnsEarly(req) {
-				continue // Kafka rejects that; see doc/reference/differences.md
+				continue // Kafka rejects that
 			}
 			if w.leavesBeforeAllAreHeard(req) {
-				continue // Tidemark may move the silent brokers to the ELR; see doc/reference/differences.md
+				continue // Tidemark may move the silent brokers to the ELR
 			}
 			req.SetVersion(protocol.KafkaRange(req.Key()).Max)
 			outcomes[i] = ownValues.ReplaceAllString(answerText(t, w.Conn, req), "")
@@ -138,7 +138,7 @@ func TestSameDecisions(t *testing.T) {
 
 // ownValues matches the random ids, offsets and ports in responses, the configs, which come in the order of a hash, and
 // the explanation of UNKNOWN_SERVER_ERROR, which only Tidemark gives. It also matches the INVALID_REPLICA_ASSIGNMENT
-// that Tidemark returns in place of that error; see doc/reference/differences.md.
+// that Tidemark returns in place of that error.
 var ownValues = regexp.MustCompile(`"(Topi[cd]ID|Configs)":\[[^\]]*\]|"(BrokerEpoch|Port|HighWatermark)":\d+|` +
 	`Expected broker epoch[^"]*|-1,"ErrorMessage":(null|"[^"]*")|` +
 	`39,"ErrorMessage":"Broker \d+ cannot return to the partition[^"]*"`)

@@ -13,8 +13,7 @@ import (
 	"tidemark/test/harness/tierednode"
 )
 
-// These are the two ways in which Kafka loses remote records and Tidemark does not; see
-// doc/guides/tiered-storage.md.
+// These are the two ways in which Kafka loses remote records and Tidemark does not.
 func TestKafkaLosesRemoteRecordsThroughItsCleanupPolicy(t *testing.T) {
 	t.Parallel()
 	n := node.New(t, node.Kafka{}, node.Quick)

@@ -15,11 +15,39 @@ import (
 	"tidemark/test/harness/s3test"
 )
 
+// The steps around the command that combines a backup with a newer bucket.
+const (
+	restoreOlderFiles = `$ kill $!
+$ wait $!
+$ cp -a restored backup
+$ tidemark serve --config restored/server.properties &
+$ printf 'refunded\n' | tidemark kafka-console-producer --bootstrap-server 127.0.0.1:9092 --topic orders
+$ tidemark kafka-get-offsets --bootstrap-server 127.0.0.1:9092 --topic orders --time earliest-local
+orders:0:4
+$ kill $!
+$ wait $!
+$ rm -r restored
+$ cp -a backup restored
+`
+	readCombinedLog = `$ printf 'closed\n' | tidemark kafka-console-producer --bootstrap-server 127.0.0.1:9092 \
+    --topic orders
+$ tidemark kafka-console-consumer --bootstrap-server 127.0.0.1:9092 --topic orders --partition 0 \
+    --offset 2 --max-messages 3
+…cancelled
+refunded
+closed
+Processed a total of 3 messages
+`
+)
+
 // TestTieredGuide runs the commands of the tiered storage guides against rclone. Each part continues the one before.
 func TestTieredGuide(t *testing.T) {
 	const tiered, restore = "doc/guides/tiered-storage.md", "doc/guides/restore-backup.md"
+	combine := regexp.MustCompile(`tidemark serve .*`).
+		FindString(manual.Under(t, restore, "## Combine a backup with a newer bucket"))
 	page := manual.Under(t, tiered, "## Set up tiered storage on S3") +
-		manual.Under(t, restore, "## Restore from object storage", "## Combine a backup with a newer bucket") +
+		manual.Under(t, restore, "## Restore from object storage") +
+		restoreOlderFiles + "$ " + combine + " &\n" + readCombinedLog + "```\n" +
 		manual.Under(t, tiered, "## Troubleshooting")
 	binary := proc.Tidemark(t)
 	t.Chdir(t.TempDir())
