@@ -17,6 +17,7 @@ import (
 	"tidemark/internal/config"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/disk/filecache"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
@@ -303,7 +304,7 @@ func (s *Store) open(p Partition) (*Log, error) {
 	}
 	reader, err := commitlog.OpenReader(commitlog.Options{FS: s.fs, Files: s.files, Dir: partitionDir, Topic: p.Topic,
 		Partition: p.Number, Config: s.config, Missing: missing,
-		StartOffset: logdir.OwnStartOffset(s.fs, s.dir, partitionDir, starts[tp])})
+		LastRun: recovery.LastRun{StartOffset: logdir.OwnStartOffset(s.fs, s.dir, partitionDir, starts[tp])}})
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/integrity/selfheal"
 	"tidemark/internal/storage/jobs/cleaner"
 	"tidemark/test/harness/leaks"
@@ -56,8 +57,8 @@ func storedReplica(t *testing.T, j job) *replica {
 	cfg.CleanupPolicy, cfg.MinCleanableDirtyRatio = commitlog.CleanupCompact|commitlog.CleanupDelete, 0
 	cfg.RetentionMs, cfg.KeyIndex = hourMs, true
 	r := &replica{model: model{expires: j.expires, compacts: j.compacts, loses: j.loses}, disk: vfs.NewMem(),
-		options: commitlog.Options{Dir: partitionDir, Topic: partition.Topic, Config: cfg, Clock: now, Replicated: true,
-			ParallelSyncs: 1}}
+		options: commitlog.Options{Dir: partitionDir, Topic: partition.Topic, Config: cfg, Clock: now, ParallelSyncs: 1,
+			Kind: recovery.Replica}}
 	must.Succeed(t, r.disk.MkdirAll(partitionDir, 0o755), r.open())
 	for offset := range int64(oldEnd) {
 		one := newRow(offset, oldEpoch)

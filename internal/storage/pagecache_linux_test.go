@@ -12,6 +12,7 @@ import (
 
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/disk/filecache"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/jobs/keyindexer"
@@ -27,7 +28,7 @@ import (
 // segmentOnDisk returns the options of a closed log whose first segment has 10 MB.
 func segmentOnDisk(t *testing.T) commitlog.Options {
 	o := commitlog.Options{FS: vfs.OS(), Dir: pagecache.DiskDir(t), Topic: "t", Config: commitlog.DefaultConfig(),
-		Clock: time.Now, DeferChecks: true, Clean: true}
+		Clock: time.Now, DeferChecks: true, LastRun: recovery.LastRun{Clean: true}}
 	log := must.Value(commitlog.Open(o))
 	must.Succeed(t, log.AssignEpoch(0))
 	for i := range int64(2500) {

@@ -21,6 +21,7 @@ import (
 
 	"tidemark/internal/human"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/record"
 	"tidemark/test/harness/proc"
@@ -97,7 +98,7 @@ func (r *replayRun) writeDay(dir string, size int64) (selected, records int64) {
 	id, err := checkpoint.ReadPartitionMetadata(vfs.OS(), filepath.Join(dir, checkpoint.PartitionMetadataFile))
 	r.check(err)
 	log, err := commitlog.Open(commitlog.Options{FS: vfs.OS(), Dir: dir, Topic: "orders", TopicID: id, Config: config,
-		Clock: time.Now, Clean: true})
+		Clock: time.Now, LastRun: recovery.LastRun{Clean: true}})
 	r.check(err)
 	rng, builder := rand.New(rand.NewPCG(1, 1)), new(record.Builder)
 	text, key := words(rng, 1<<20), []byte(orderPrefix)

@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/integrity/selfheal"
 	"tidemark/record"
@@ -36,8 +37,8 @@ func newTxnLog(t *testing.T) *txnLog {
 	cfg := commitlog.DefaultConfig()
 	cfg.SegmentIndexBytes = 64 << 10
 	var err error
-	l.log, err = commitlog.Open(commitlog.Options{FS: l.fs, Dir: txnDir, Topic: "txns", Config: cfg, Clean: true,
-		Clock: func() time.Time { return time.UnixMilli(1000) }})
+	l.log, err = commitlog.Open(commitlog.Options{FS: l.fs, Dir: txnDir, Topic: "txns", Config: cfg,
+		Clock: func() time.Time { return time.UnixMilli(1000) }, LastRun: recovery.LastRun{Clean: true}})
 	must.Succeed(t, err)
 	return l
 }

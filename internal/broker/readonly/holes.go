@@ -7,6 +7,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/integrity/dataloss"
 	"tidemark/internal/storage/integrity/selfheal"
 	"tidemark/internal/storage/logdir"
@@ -34,7 +35,7 @@ func (f *Inventory) holeFinder(node *config.Node) func(kafka.TopicPartition) []s
 				configKnown = true
 			}
 			p := topic.Partition(tp.Partition)
-			o.Sole = p != nil && len(p.Replicas) == 1
+			o.Kind = recovery.ReplicaKind(p != nil && len(p.Replicas) == 1)
 		}
 		o.Config.RemoteStorageEnable = o.Config.RemoteStorageEnable || f.tiered[tp.Topic]
 		missing, err := logdir.MissingRanges(o, checkpoints[filepath.Dir(path)], configKnown)

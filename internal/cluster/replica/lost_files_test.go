@@ -9,6 +9,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/disk/filecache"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
@@ -224,8 +225,8 @@ func TestSoleReplicaReusesNoOffset(t *testing.T) {
 			t.Errorf("%s: the survey says %v", c.name, err)
 		}
 		log, err := commitlog.Open(commitlog.Options{FS: f.disk, Files: filecache.New(f.disk, 100), Dir: "/data/a-0",
-			Topic: "a", Config: f.w.config.Log, Replicated: true, Sole: true, FindHoles: true, Clean: true,
-			RecoveryPoint: 38 * 5})
+			Topic: "a", Config: f.w.config.Log, FindHoles: true, Kind: recovery.OnlyReplica,
+			LastRun: recovery.LastRun{Clean: true, RecoveryPoint: 38 * 5}})
 		f.w.must(err)
 		if end := log.EndOffset(); end != 38*5 {
 			t.Errorf("%s: the log ends at %d", c.name, end)

@@ -11,6 +11,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/record"
 	"tidemark/vfs"
 )
@@ -28,8 +29,8 @@ func testPartition(t *testing.T, c commitlog.Config) *Partition {
 		t.Fatal(err)
 	}
 	now := time.UnixMilli(baseTime)
-	log, err := commitlog.Open(commitlog.Options{FS: fsys, Dir: "/data/a-0", Topic: "a", Config: c, Clean: true,
-		Clock: func() time.Time { return now }, VerifyTransactions: true})
+	log, err := commitlog.Open(commitlog.Options{FS: fsys, Dir: "/data/a-0", Topic: "a", Config: c,
+		Clock: func() time.Time { return now }, VerifyTransactions: true, LastRun: recovery.LastRun{Clean: true}})
 	if err != nil {
 		t.Fatal(err)
 	}

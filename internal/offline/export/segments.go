@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/offline/target"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -210,8 +211,9 @@ func (x *exporter) write(h *record.Header, entry []byte) error {
 		x.cfg.Preallocate = false
 		s.From, _ = extentOf(h, entry)
 		x.to, err = commitlog.Open(commitlog.Options{
-			FS: x.fs, Dir: x.dir, Topic: x.target.Topic, Partition: x.target.Partition, TopicID: x.topicID(), Config: x.cfg,
-			StartOffset: s.From, Clock: func() time.Time { return x.now }, Clean: true,
+			FS: x.fs, Dir: x.dir, Topic: x.target.Topic, Partition: x.target.Partition, TopicID: x.topicID(),
+			Config: x.cfg, Clock: func() time.Time { return x.now },
+			LastRun: recovery.LastRun{StartOffset: s.From, Clean: true},
 		})
 		if err != nil {
 			return err

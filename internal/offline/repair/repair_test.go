@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/offline/repair"
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/integrity/verification"
 	"tidemark/test/golden"
@@ -130,7 +131,8 @@ func TestLookupsAfterRepair(t *testing.T) {
 			intact = golden.Load(t, "10-clean-intact")
 		}
 		log, err := commitlog.Open(commitlog.Options{
-			FS: fsys, Dir: dir, Topic: c.Info.Topic, Config: commitlog.DefaultConfig(), Clean: true,
+			FS: fsys, Dir: dir, Topic: c.Info.Topic, Config: commitlog.DefaultConfig(),
+			LastRun: recovery.LastRun{Clean: true},
 		})
 		if err != nil {
 			t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
@@ -25,10 +26,14 @@ func (p *planRunner) changeLog(f *partitionDir, configs map[string]string, point
 }
 
 func (p *planRunner) logOptions(f *partitionDir, configs map[string]string, point int64) commitlog.Options {
-	return commitlog.Options{
+	o := commitlog.Options{
 		FS: p.FS, Dir: f.path, Topic: f.Topic, Partition: f.Partition, TopicID: f.id, Config: p.logConfig(configs),
-		Clock: p.Clock, RecoveryPoint: point, Gapless: f.Topic == kafka.MetadataTopic, KeepIntact: true,
+		Clock: p.Clock, LastRun: recovery.LastRun{RecoveryPoint: point, KeepIntact: true},
 	}
+	if f.Topic == kafka.MetadataTopic {
+		o.Kind = recovery.MetadataLog
+	}
+	return o
 }
 
 func withLog(o commitlog.Options, change func(*commitlog.Log) error) error {

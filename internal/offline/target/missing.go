@@ -2,6 +2,7 @@ package target
 
 import (
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/integrity/dataloss"
 	"tidemark/internal/storage/integrity/selfheal"
@@ -33,7 +34,7 @@ func (s *Settings) MissingRanges() func(t Target) []selfheal.OffsetSpan {
 			cfg.CleanupPolicy = commitlog.CleanupCompact
 		}
 		missing, _ := commitlog.MissingRanges(commitlog.Options{FS: s.fsys, Dir: t.Dir, Topic: t.Topic,
-			Partition: t.Partition, Config: cfg, Sole: s.Replicas(t) == 1}, known)
+			Partition: t.Partition, Config: cfg, Kind: recovery.ReplicaKind(s.Replicas(t) == 1)}, known)
 		return missing
 	}
 }

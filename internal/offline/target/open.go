@@ -8,6 +8,7 @@ import (
 
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/logdir"
@@ -35,7 +36,7 @@ func OpenForScan(fsys vfs.FS, t Target, cfg commitlog.Config) (scan.Log, error) 
 func LogOptions(fsys vfs.FS, t Target, cfg commitlog.Config) commitlog.Options {
 	o := commitlog.Options{
 		FS: segmentsOnly(fsys, t), Dir: t.Dir, Topic: t.Topic, Partition: t.Partition, Config: cfg,
-		StartOffset: StartOffset(fsys, t),
+		LastRun: recovery.LastRun{StartOffset: StartOffset(fsys, t)},
 	}
 	if t.Remote != nil {
 		o.Described = t.Remote.Described

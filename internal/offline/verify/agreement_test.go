@@ -12,6 +12,7 @@ import (
 
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/jobs/scrub"
 	"tidemark/record"
 	"tidemark/test/golden"
@@ -116,7 +117,8 @@ func openAsBroker(t *testing.T, fsys vfs.FS, dir string) (*commitlog.Log, *commi
 	cfg.SegmentIndexBytes = 4096  // avoids preallocating 10 MiB for each index
 	cfg.SegmentMs = math.MaxInt64 // appends must go to the existing segment
 	log, err := commitlog.Open(commitlog.Options{
-		FS: vfs.Overlay(fsys), Dir: dir, Config: cfg, Clean: true, Metrics: metrics, Clock: time.Now,
+		FS: vfs.Overlay(fsys), Dir: dir, Config: cfg, Metrics: metrics, Clock: time.Now,
+		LastRun: recovery.LastRun{Clean: true},
 	})
 	must.Succeed(t, err)
 	return log, metrics

@@ -11,6 +11,7 @@ import (
 	"tidemark/internal/offline/target"
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/format/producerstate"
@@ -42,7 +43,7 @@ func (l *txnLog) open(start int64, clean bool) {
 	cfg := commitlog.DefaultConfig()
 	cfg.SegmentIndexBytes = 240
 	l.Log = must.Value(commitlog.Open(commitlog.Options{FS: l.fs, Dir: txnLogDir, Topic: "t", TopicID: kafka.UUID{1},
-		Config: cfg, Clock: time.Now, StartOffset: start, Clean: clean}))
+		Config: cfg, Clock: time.Now, LastRun: recovery.LastRun{StartOffset: start, Clean: clean}}))
 }
 
 func (l *txnLog) write(producer int64) {

@@ -12,6 +12,7 @@ import (
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/integrity/verification"
@@ -83,8 +84,8 @@ func (d *lossDir) write(name string, data []byte) {
 func (d *lossDir) open(dir string) *commitlog.Log {
 	cfg := commitlog.DefaultConfig()
 	cfg.SegmentIndexBytes, cfg.SegmentMs = 4096, math.MaxInt64
-	return must.Value(commitlog.Open(commitlog.Options{FS: d.fs, Dir: dir, TopicID: d.TopicID, Config: cfg, Clean: true,
-		Clock: time.Now}))
+	return must.Value(commitlog.Open(commitlog.Options{FS: d.fs, Dir: dir, TopicID: d.TopicID, Config: cfg,
+		Clock: time.Now, LastRun: recovery.LastRun{Clean: true}}))
 }
 
 func (d *lossDir) appendTo(log *commitlog.Log, epoch int32, value []byte) {

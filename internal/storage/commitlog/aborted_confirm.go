@@ -53,6 +53,9 @@ func (r *Reader) confirmAborted(v *logView, i int, from, to int64, txns []index.
 	return true
 }
 
+// errStop ends an iteration over batches early.
+var errStop = errors.New("stop iteration")
+
 // confirmIn passes the batches of s to c. It returns errStop once the list is confirmed.
 //
 // If the markers are more than longTxnBytes away, it tries two shortcuts. A transaction that the list calls aborted is

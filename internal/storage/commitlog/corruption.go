@@ -3,6 +3,7 @@ package commitlog
 import (
 	"sync/atomic"
 
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/segment"
 )
 
@@ -31,7 +32,7 @@ func (l *Log) corruptFrom(offset int64) bool {
 func (l *Log) noticeCorruption() {
 	seen := l.env.Corruptions()
 	// Every read gets here, so the Load avoids a write in the usual case. The Swap lets only one reader continue.
-	if l.corruption.noticed.Load() == seen || l.corruption.noticed.Swap(seen) == seen || l.o.Gapless {
+	if l.corruption.noticed.Load() == seen || l.corruption.noticed.Swap(seen) == seen || l.o.Kind == recovery.MetadataLog {
 		return
 	}
 	l.background([]func(){l.isolateCorruption})
@@ -75,7 +76,7 @@ func (l *Log) rollIfCorrupt() (int64, error) {
 
 func (l *Log) rollIfCorruptLocked() error {
 	v := l.view.Load()
-	if l.o.Gapless || v.endPos == 0 || !v.active().Corrupt() {
+	if l.o.Kind == recovery.MetadataLog || v.endPos == 0 || !v.active().Corrupt() {
 		return nil
 	}
 	return l.roll(v.end)

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"time"
 
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/batchlog"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/segment"
@@ -37,7 +38,7 @@ type cutContent struct {
 
 // deleteExpiredCuts only logs an error, because the log does not depend on these files. The caller holds no lock.
 func (l *Log) deleteExpiredCuts(now time.Time) {
-	if l.o.Gapless || l.StartOffset() == 0 {
+	if l.o.Kind == recovery.MetadataLog || l.StartOffset() == 0 {
 		return
 	}
 	cuts, err := l.listCuts()
@@ -61,12 +62,12 @@ func (l *Log) listCuts() (cutRetention, error) {
 	if cuts.files != nil && l.cuts.generation == cuts.generation {
 		return cuts, nil
 	}
-	found, err := l.list()
+	found, err := l.files().List()
 	if err != nil {
 		return cutRetention{}, err
 	}
 	cuts.files = map[string]*cutContent{}
-	for _, name := range found.others {
+	for _, name := range found.Others {
 		if _, _, isCut := layout.ParseCutName(name); isCut {
 			cuts.files[name] = nil
 		}

@@ -16,10 +16,8 @@
 //
 // # Opening a log
 //
-// [Open] uses a loader, which is discarded afterwards (open.go). It completes interrupted replacements (leftovers.go),
-// marks the records that a replica has lost (holes_open.go), recovers the segments after a crash (recover.go), finds
-// the log end (logend.go), and truncates the log at the first write that the crash has torn (crashloss.go). holes.go
-// explains the difference between a gap and a hole.
+// Package recovery surveys the directory, decides what the log keeps, and applies that plan. [Open] then starts the log
+// on the resulting segments (open.go). holes.go explains the difference between a gap and a hole.
 //
 // # Appends
 //

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/format/producerstate"
@@ -146,7 +147,8 @@ func TestSegmentThatRecoverySetsAsideStaysGone(t *testing.T) {
 	must.Succeed(t, errors.Join(r.log.Roll(), r.close()))
 	r.crashedAt(4)
 	r.shorten(segmentPath(4, layout.Log), 5)
-	l, err := Open(Options{FS: r.fs, Dir: testDir, Topic: "t", Config: r.cfg, RecoveryPoint: 4})
+	l, err := Open(Options{FS: r.fs, Dir: testDir, Topic: "t", Config: r.cfg,
+		LastRun: recovery.LastRun{RecoveryPoint: 4}})
 	must.Succeed(t, err)
 	if _, err := r.afterPowerLoss(1, 0).mem.Stat(segmentPath(8, layout.Log)); err == nil || l.EndOffset() != 7 {
 		t.Errorf("log end offset %d; segment 8 after a power loss: %v", l.EndOffset(), err)

@@ -19,25 +19,9 @@ var ErrEpochsInDoubt = errors.New("the leader epochs are being compared with the
 
 // doubtEpochs asks the replica to call [Log.CorrectEpochs]. Any lock may be held.
 func (l *Log) doubtEpochs() {
-	if l.o.Replicated && l.epochCheck.Doubt() {
+	if l.o.Kind.InCluster() && l.epochCheck.Doubt() {
 		l.notifyCorruption()
 	}
-}
-
-// checkEpochsAtOpen checks the last epoch, which fetches and elections rely on. Open has just read its last batch.
-func (l *loader) checkEpochsAtOpen() error {
-	if !l.o.Replicated || l.o.Gapless {
-		return nil
-	}
-	l.epochCheck.InheritedEnd = l.EndOffset()
-	last, found, err := l.headerOf(l.EndOffset() - 1)
-	if err != nil {
-		return err
-	}
-	if found && leaderepoch.Contradicts(last, l.Epochs()) || l.epochsDisordered {
-		l.doubtEpochs()
-	}
-	return l.correctEpochs(context.Background(), l.epochsDisordered)
 }
 
 // CheckEpochEnd compares the result of [Log.EpochEnd] with the batches on both sides of it. The only error is
@@ -80,15 +64,13 @@ func (l *Log) headerOf(offset int64) (record.Header, bool, error) {
 
 // CorrectEpochs compares the leader epochs with the batches if one has contradicted them, and corrects the epochs where
 // the batches prove them wrong. It reads the headers of each segment in which the epoch changes.
-func (l *Log) CorrectEpochs(ctx context.Context) error { return l.correctEpochs(ctx, false) }
-
-func (l *Log) correctEpochs(ctx context.Context, knownWrong bool) error {
+func (l *Log) CorrectEpochs(ctx context.Context) error {
 	for l.epochCheck.Pending() {
 		held, err := l.Snapshot(logview.All)
 		if err != nil {
 			return err
 		}
-		spans, err := leaderepoch.FindWrong(ctx, held, l.Epochs(), knownWrong)
+		spans, err := leaderepoch.FindWrong(ctx, held, l.Epochs(), false)
 		held.Release()
 		if err = l.translateError(held, err); err == nil {
 			err = l.adoptEpochs(viewOf(held), spans...)
@@ -182,12 +164,9 @@ func (l *Log) overwriteEpochs(v *logView, spans ...checkpoint.EpochSpan) error {
 	latest, _ := l.epochs.Latest()
 	isLeader := l.leads() // a leader's latest epoch comes from the controller, so no batch overrules it
 	for _, span := range spans {
-		if isLeader && span.Epoch > latest.Epoch {
-			continue
+		if !isLeader || span.Epoch <= latest.Epoch {
+			leaderepoch.Correct(l.epochs, span, l.o.Logger)
 		}
-		l.o.Logger.Warn("the leader epoch checkpoint contradicts the batches; correcting it", "epoch", span.Epoch,
-			"first_offset", span.From, "next_offset", span.To)
-		l.epochs.Overwrite(span)
 	}
 	if !isLeader {
 		l.epochs.TruncateFromEnd(l.EndOffset())

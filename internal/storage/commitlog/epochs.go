@@ -90,13 +90,13 @@ func FlushEpochsTogether(logs []*Log, sync func() error) error {
 	return nil
 }
 
-// trimEpochsAtOpen drops the epochs outside the log, usually just a last epoch without records. It defers the write if
-// it can, because a new epoch often begins soon and one write then covers both changes.
-func (l *loader) trimEpochsAtOpen(end int64) error {
+// trimEpochs drops the epochs outside a log that is being opened, usually just a last epoch without records. It defers
+// the write if it can, because a new epoch often begins soon and one write then covers both changes.
+func (l *Log) trimEpochs(checkpointedStart int64) error {
 	canWait := (l.o.Clean || l.o.SyncFollows) && !l.epochs.Dirty()
-	trimmedEnd := l.epochs.TruncateFromEnd(end)
-	start := l.o.StartOffset
-	if l.o.Replicated || l.o.FindHoles || l.o.Config.MayHaveBeenTiered() {
+	trimmedEnd := l.epochs.TruncateFromEnd(l.EndOffset())
+	start := checkpointedStart
+	if l.o.Kind.InCluster() || l.o.FindHoles || l.o.Config.MayHaveBeenTiered() {
 		start = l.StartOffset() // otherwise the next startup would treat deleted records as lost or remote
 	}
 	trimmedStart := l.epochs.TruncateFromStart(start)

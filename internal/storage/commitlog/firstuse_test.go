@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"testing"
 
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/integrity/verification"
 	"tidemark/internal/storage/jobs/scrub"
@@ -28,7 +29,8 @@ func TestIntactIndexesAreKept(t *testing.T) {
 			mem := vfs.NewMem()
 			c.CopyTo(t, mem, tree, goldenDir(c))
 			o := Options{
-				FS: mem, Dir: goldenDir(c), Topic: c.Info.Topic, Config: DefaultConfig(), Clean: true, Metrics: new(Metrics),
+				FS: mem, Dir: goldenDir(c), Topic: c.Info.Topic, Config: DefaultConfig(), Metrics: new(Metrics),
+				LastRun: recovery.LastRun{Clean: true},
 			}
 			l := openGolden(t, o)
 			defer func() { _ = l.Abandon() }()

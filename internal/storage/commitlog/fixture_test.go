@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"tidemark/internal/kafka"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/disk/filecache"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
@@ -131,12 +132,16 @@ func (w *testLog) open() error {
 		return err
 	}
 	w.testJobs = testJobs{keys: new(keyindexer.Indexer)}
+	kind := recovery.Standalone
+	if w.replicated {
+		kind = recovery.ReplicaKind(w.sole)
+	}
 	l, err := Open(Options{
 		SyncAll: syncAll, SyncAllMinFiles: w.many, FlushSlots: w.flushSlots,
 		FS: w.fs, Dir: testDir, Topic: "t", Config: w.cfg, Clock: w.clock, TopicID: kafka.UUID{1},
-		TimeStepsMinBytes: w.stepsMinBytes, RecoveryPoint: w.point, StartOffset: w.start,
-		Clean: w.clean, HighWatermark: w.highWatermark, Tier: w.tier, Replicated: w.replicated,
-		AppendsSynced: w.cfg.FlushMessages == 1, Sole: w.sole, FindHoles: w.sole,
+		TimeStepsMinBytes: w.stepsMinBytes, Tier: w.tier, Kind: kind, FindHoles: w.sole,
+		LastRun: recovery.LastRun{RecoveryPoint: w.point, StartOffset: w.start, Clean: w.clean,
+			HighWatermark: w.highWatermark, AppendsSynced: w.cfg.FlushMessages == 1},
 		Save:  func() { w.point = w.log.RecoveryPoint() },
 		Files: filecache.New(w.fs, 4), Pages: index.NewCache(64 << 10),
 		After: func(_ time.Duration, task func()) { w.later = append(w.later, task) }, Logger: w.logger,

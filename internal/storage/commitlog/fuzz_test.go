@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/test/golden"
 	"tidemark/test/harness/must"
@@ -46,8 +47,8 @@ func FuzzOpen(f *testing.F) {
 		cfg := DefaultConfig()
 		cfg.SegmentIndexBytes = 4096 // allocating the default size would take most of each run
 		l, err := Open(Options{
-			FS: mem, Dir: testDir, Topic: "t", Config: cfg, Clean: clean,
-			Clock: func() time.Time { return time.UnixMilli(nowMs) },
+			FS: mem, Dir: testDir, Topic: "t", Config: cfg, Clock: func() time.Time { return time.UnixMilli(nowMs) },
+			LastRun: recovery.LastRun{Clean: clean},
 		})
 		if err != nil {
 			t.Fatal(err)

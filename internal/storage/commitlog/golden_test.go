@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/record"
 	"tidemark/test/golden"
@@ -84,8 +85,7 @@ func goldenOptions(t testing.TB, c golden.Case, tree golden.Tree) Options {
 	}
 	return Options{
 		FS: fsys, Dir: goldenDir(c), Topic: c.Info.Topic, Partition: c.Info.Partition, Config: configOf(t, c),
-		Clock: func() time.Time { return time.UnixMilli(c.Info.BaseTimestamp) },
-		Clean: true,
+		Clock: func() time.Time { return time.UnixMilli(c.Info.BaseTimestamp) }, LastRun: recovery.LastRun{Clean: true},
 	}
 }
 

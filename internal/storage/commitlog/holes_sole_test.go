@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/integrity/dataloss"
 	"tidemark/internal/storage/integrity/selfheal"
@@ -43,7 +44,8 @@ func (r *replicaLog) removeSegments(bases ...int64) {
 // missingOffsets returns what a tool finds in the files.
 func (r *replicaLog) missingOffsets() string {
 	known := dataloss.Log{Clean: r.clean, RecoveryPoint: r.point, HighWatermark: r.highWatermark, StartOffset: r.start}
-	return selfheal.FormatSpans(must.Value(MissingRanges(Options{FS: r.mem, Dir: testDir, Config: r.cfg, Sole: true},
+	return selfheal.FormatSpans(must.Value(MissingRanges(Options{FS: r.mem, Dir: testDir, Config: r.cfg,
+		Kind: recovery.OnlyReplica},
 		known)))
 }
 
@@ -268,7 +270,7 @@ func TestToolFindsTheLastSegmentOfATieredLogMissing(t *testing.T) {
 	r := stoppedSole(t, false, CleanupDelete)
 	r.removeSegments(0, 4, 8, 12)
 	known := dataloss.Log{Clean: true, Tiered: true, RecoveryPoint: 15, HighWatermark: 15}
-	missing := must.Value(MissingRanges(Options{FS: r.mem, Dir: testDir, Config: r.cfg, Sole: true}, known))
+	missing := must.Value(MissingRanges(Options{FS: r.mem, Dir: testDir, Config: r.cfg, Kind: recovery.OnlyReplica}, known))
 	if got := selfheal.FormatSpans(missing); got != "12-14" {
 		t.Errorf("a tool finds %q", got)
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/integrity/selfheal"
 	"tidemark/internal/storage/integrity/verification"
@@ -131,8 +132,8 @@ func TestCrashTruncatesAtAGapBelowTheHighWatermark(t *testing.T) {
 		holeCases[7](r)
 		must.Succeed(t, errors.Join(r.mem.Remove(testDir+"/"+layout.ManifestFile),
 			r.mem.Remove(testDir+"/"+verification.File)))
-		l := must.Value(Open(Options{FS: r.fs, Dir: testDir, Topic: "t", Config: r.cfg, Replicated: true,
-			HighWatermark: highWatermark}))
+		l := must.Value(Open(Options{FS: r.fs, Dir: testDir, Topic: "t", Config: r.cfg, Kind: recovery.Replica,
+			LastRun: recovery.LastRun{HighWatermark: highWatermark}}))
 		if l.EndOffset() != 7 || l.HasHoles() {
 			t.Errorf("high watermark %d: the log ends at %d and lacks %v", highWatermark, l.EndOffset(), l.CorruptRanges())
 		}
@@ -186,7 +187,8 @@ func TestCrashKeepsTheRecordsAfterAShortenedSyncedSegment(t *testing.T) {
 	path := segmentPath(4, layout.Log)
 	content := must.Value(vfs.ReadFile(r.mem, path))
 	must.Succeed(t, vfs.WriteFileAtomic(r.mem, path, content[:len(content)/2-1]))
-	l := must.Value(Open(Options{FS: r.fs, Dir: testDir, Topic: "t", Config: r.cfg, Replicated: true, HighWatermark: 15}))
+	l := must.Value(Open(Options{FS: r.fs, Dir: testDir, Topic: "t", Config: r.cfg, Kind: recovery.Replica,
+		LastRun: recovery.LastRun{HighWatermark: 15}}))
 	if l.EndOffset() != 15 || len(l.CorruptRanges()) == 0 {
 		t.Errorf("the log ends at %d and lacks %v", l.EndOffset(), l.CorruptRanges())
 	}
@@ -198,7 +200,8 @@ func TestLossOfASegmentIsFoundAfterACrashDuringItsRepair(t *testing.T) {
 	must.Succeed(t, r.log.unlist(logview.Edit{Old: r.log.view.Load().segments[1:2], New: []*segment.Segment{same}}))
 	r.kill()
 	r.remove(layout.Log, 4)
-	l := must.Value(Open(Options{FS: r.fs, Dir: testDir, Topic: "t", Config: r.cfg, Replicated: true, RecoveryPoint: 15}))
+	l := must.Value(Open(Options{FS: r.fs, Dir: testDir, Topic: "t", Config: r.cfg, Kind: recovery.Replica,
+		LastRun: recovery.LastRun{RecoveryPoint: 15}}))
 	if holes := l.Holes(); len(holes) != 1 || holes[0].First != 4 || holes[0].Last != 7 {
 		t.Errorf("the holes are %v, want the offsets 4 to 7", holes)
 	}

@@ -6,14 +6,15 @@ import (
 	"slices"
 	"strings"
 
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/integrity/dataloss"
 )
 
 // CheckIntact returns an error if the log in a directory has certainly lost records, or cannot be read. The known
-// argument holds the facts stored outside that directory. If o.Sole is set, any segment is enough: no other replica
-// could supply lost records, so the log marks them as holes when it is opened. CheckIntact changes nothing on disk.
+// argument holds the facts stored outside that directory. For a partition's only replica, any segment is enough: no
+// other replica could supply lost records, so the log marks them as holes when it is opened. CheckIntact changes nothing on disk.
 func CheckIntact(o Options, known dataloss.Log) error {
 	o.StartOffset = known.StartOffset
 	r := newOffline(o)
@@ -24,7 +25,7 @@ func CheckIntact(o Options, known dataloss.Log) error {
 		return err
 	case highest < 0:
 		return fmt.Errorf("%s has no segment", r.Dir())
-	case o.Sole:
+	case o.Kind == recovery.OnlyReplica:
 		return nil
 	case highest >= requiredEnd:
 		requiredEnd = 0
@@ -33,28 +34,31 @@ func CheckIntact(o Options, known dataloss.Log) error {
 	if err != nil {
 		return err
 	}
-	known.Segments = found.logs
-	known.Snapshots = found.snapshots
-	known.Others = found.others
+	known.Segments = found.Logs
+	known.Snapshots = found.Snapshots
+	known.Others = found.Others
 	if !known.Clean { // the controller expects lost records after a crash, so those discarded earlier change nothing
-		known.Others = slices.DeleteFunc(slices.Clone(known.Others), r.marksDiscardedHole)
+		known.Others = slices.DeleteFunc(slices.Clone(known.Others), func(name string) bool {
+			offset, isMarker := layout.ParseHoleMarker(name)
+			return isMarker && r.files().WasDiscarded(offset)
+		})
 	}
 	if epochs, err := checkpoint.OpenLeaderEpochs(r.o.FS, r.path(checkpoint.LeaderEpochFile)); err == nil {
 		known.Epochs = epochs.Entries()
 	} else if !errors.As(err, new(*checkpoint.MalformedError)) {
 		return err
 	}
-	switch h, err := r.findHoles(&known); {
+	switch h, err := r.files().FindLosses(&known); {
 	case err != nil:
 		return err
 	case h != nil:
-		return fmt.Errorf("%s is missing records starting at offset %d", r.Dir(), h.first)
+		return fmt.Errorf("%s is missing records starting at offset %d", r.Dir(), h.First)
 	}
 	if end := known.End(); end.Certain { // a follower learns of a commit late, so every record counts
 		requiredEnd = end.Offset
 	}
-	last := len(found.logs) - 1
-	if requiredEnd <= found.logs[last] {
+	last := len(found.Logs) - 1
+	if requiredEnd <= found.Logs[last] {
 		return nil
 	}
 	s := r.openSegment(found, last)

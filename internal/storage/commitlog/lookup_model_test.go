@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/commitlog/logview"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
@@ -364,7 +365,8 @@ func (m *lookupModel) scrub() {
 }
 
 func (m *lookupModel) openOffline() *Reader {
-	r, err := OpenReader(Options{FS: m.fs, Dir: testDir, Topic: "t", Config: m.cfg, StartOffset: m.log.StartOffset()})
+	r, err := OpenReader(Options{FS: m.fs, Dir: testDir, Topic: "t", Config: m.cfg,
+		LastRun: recovery.LastRun{StartOffset: m.log.StartOffset()}})
 	must.Succeed(m.t, err)
 	return r
 }

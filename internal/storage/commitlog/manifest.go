@@ -1,19 +1,14 @@
 package commitlog
 
 import (
-	"slices"
-
-	"tidemark/internal/storage/format/layout"
-	"tidemark/internal/storage/integrity/dataloss"
-	"tidemark/internal/storage/integrity/verification"
 	"tidemark/internal/storage/segment"
 )
 
 // openManifest lists the segments that Open has found. A log outside a cluster removes the manifest, which only a
 // replica keeps up to date.
-func (l *loader) openManifest(known *dataloss.Log) error {
-	if !l.o.Replicated {
-		if slices.Contains(known.Others, layout.ManifestFile) {
+func (l *Log) openManifest(exists bool) error {
+	if !l.o.Kind.InCluster() {
+		if exists {
 			if err := l.manifest.Remove(l.o.FS, l.Dir()); err != nil {
 				return err
 			}
@@ -29,37 +24,10 @@ func (l *loader) openManifest(known *dataloss.Log) error {
 	return l.saveManifest()
 }
 
-// dropOutdatedManifest removes the manifest and the seals if a broker that does not maintain them, such as Kafka, has
-// begun to replace a listed segment. The shorter replacement would look like a hole.
-func (l *loader) dropOutdatedManifest(found *dirListing) error {
-	for _, name := range found.others {
-		base, kind, _ := layout.ParseFile(name)
-		if kind != layout.Log+segment.SwapSuffix || !l.o.Replicated {
-			continue
-		}
-		m, err := dataloss.ReadManifest(l.o.FS, l.Dir())
-		if err != nil {
-			return err
-		}
-		swap, err := l.o.FS.Stat(l.path(name))
-		if err != nil {
-			return err
-		}
-		if size, listed := m.Sizes[base]; !listed || size == swap.Size() {
-			continue
-		}
-		if err := l.removeDurably(verification.File); err != nil {
-			return err
-		}
-		return l.manifest.Remove(l.o.FS, l.Dir())
-	}
-	return nil
-}
-
 // checkFirstDirty lowers an entry of the cleaner's checkpoint that is above the manifest's bound, unless another broker
 // has compacted those segments. With an entry that is too high, the cleaner would remove tombstones without first
 // removing the records that they delete.
-func (l *loader) checkFirstDirty() error {
+func (l *Log) checkFirstDirty() error {
 	m := l.manifest.Saved()
 	v := l.view.Load()
 	bound := max(m.CompactedTo, l.StartOffset())
@@ -81,7 +49,7 @@ func (l *loader) checkFirstDirty() error {
 // saveManifest brings the manifest up to date, leaving out the segments that are about to be replaced. It then removes
 // the hole markers that are no longer needed. The caller holds flushMu.
 func (l *Log) saveManifest(replaced ...*segment.Segment) error {
-	if !l.o.Replicated {
+	if !l.o.Kind.InCluster() {
 		return l.removeUnusedMarkers()
 	}
 	v := l.view.Load()
@@ -108,7 +76,7 @@ func (l *Log) ListedSize(s *segment.Segment) int64 {
 
 // updateManifest is saveManifest for a caller that holds no lock.
 func (l *Log) updateManifest() error {
-	if !l.o.Replicated && l.env.Corruptions() == 0 { // holes count as corruption
+	if !l.o.Kind.InCluster() && l.env.Corruptions() == 0 { // holes count as corruption
 		return nil
 	}
 	l.flushMu.Lock()

@@ -5,7 +5,10 @@ import (
 	"math"
 	"slices"
 
+	"tidemark/internal/storage/commitlog/internal/logfiles"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/checkpoint"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/integrity/dataloss"
 	"tidemark/internal/storage/integrity/selfheal"
 	"tidemark/internal/storage/integrity/verification"
@@ -13,31 +16,31 @@ import (
 
 // MissingRanges returns the offsets that the log in a directory has certainly lost, in order, and changes nothing on
 // disk. known holds the checkpoint entries of the partition, and whether it may be tiered. Unless the directory was
-// closed cleanly, o.Sole must be set for a check of the log's end, because other replicas are truncated.
+// closed cleanly, the log's end is checked only for a recovery.OnlyReplica, because other replicas are truncated.
 func MissingRanges(o Options, known dataloss.Log) ([]selfheal.OffsetSpan, error) {
 	r := newOffline(o)
 	defer r.Close()
-	found, err := r.list()
+	found, err := r.files().List()
 	if err != nil {
 		return nil, err
 	}
 	if epochs, err := checkpoint.OpenLeaderEpochs(r.o.FS, r.path(checkpoint.LeaderEpochFile)); err == nil {
 		known.Epochs = epochs.Entries()
 	}
-	known.Others = found.others
-	if found, err = r.finishSwap(found); err != nil {
+	known.Others = found.Others
+	if found, err = r.files().FinishSwap(found); err != nil {
 		return nil, err
 	}
 	s := missingSearch{r: r, known: &known, found: found}
 	var checks []func() error
-	if len(found.logs) > 0 {
-		known.Segments = found.logs
-		known.Snapshots = found.snapshots
-		r.loadUndecided(found)
+	if len(found.Logs) > 0 {
+		known.Segments = found.Logs
+		known.Snapshots = found.Snapshots
+		r.loadUndecided(layout.ParseUndecided(found.Others...))
 		r.setSegments(r.openSegments(found))
 		checks = append(checks, s.findLostSegments, s.findMarkedHoles)
 	}
-	if known.Clean || o.Sole {
+	if known.Clean || o.Kind == recovery.OnlyReplica {
 		checks = append(checks, s.findLostEnd)
 	}
 	for _, check := range checks {
@@ -52,7 +55,7 @@ func MissingRanges(o Options, known dataloss.Log) ([]selfheal.OffsetSpan, error)
 type missingSearch struct {
 	r       *Reader
 	known   *dataloss.Log
-	found   *dirListing
+	found   *logfiles.Listing
 	missing []selfheal.OffsetSpan
 }
 
@@ -65,35 +68,30 @@ func (s *missingSearch) add(from, to int64) {
 }
 
 func (s *missingSearch) findLostSegments() error {
-	lost, _, err := s.r.findSoleLosses(s.known, s.found.orphans())
+	lost, _, err := s.r.files().FindSoleLosses(s.known, s.found.Orphans(), s.r.config().CleanupPolicy.Compact())
 	if err != nil {
 		return err
 	}
 	for _, gap := range lost {
-		next, _ := slices.BinarySearch(s.found.logs, gap.Segment+1)
-		s.add(max(gap.Segment, gap.From), s.found.logs[next])
+		next, _ := slices.BinarySearch(s.found.Logs, gap.Segment+1)
+		s.add(max(gap.Segment, gap.From), s.found.Logs[next])
 	}
 	return nil
 }
 
 // findMarkedHoles adds the losses that an earlier startup has found, except at the end of the log.
 func (s *missingSearch) findMarkedHoles() error {
-	marked := s.known.MarkedGaps()
+	var offsets []int64
+	for _, gap := range s.known.MarkedGaps() {
+		offsets = append(offsets, gap.Segment)
+	}
+	markers := s.r.offlineMarkers(offsets, s.found, s.known)
 	for i, segment := range s.r.currentSegments() {
 		next := int64(math.MaxInt64)
-		if i+1 < len(s.found.logs) {
-			next = s.found.logs[i+1]
+		if i+1 < len(s.found.Logs) {
+			next = s.found.Logs[i+1]
 		}
-		var markers []int64
-		for _, gap := range marked {
-			if segment.BaseOffset() <= gap.Segment && gap.Segment < next {
-				markers = append(markers, gap.Segment)
-			}
-		}
-		if markers == nil {
-			continue
-		}
-		holes, err := s.r.markedHoles(segment, next, markers, s.known)
+		holes, err := markedHoles(segment, next, markers)
 		if err != nil {
 			return err
 		}
@@ -107,7 +105,7 @@ func (s *missingSearch) findMarkedHoles() error {
 }
 
 func (s *missingSearch) findLostEnd() error {
-	if len(s.found.logs) == 0 {
+	if len(s.found.Logs) == 0 {
 		return s.findLostLog()
 	}
 	segments := s.r.currentSegments()
@@ -123,7 +121,7 @@ func (s *missingSearch) findLostEnd() error {
 	if err != nil {
 		return err
 	}
-	if pos == size && !s.r.wasDiscarded(end) { // otherwise the records may be in the corrupt bytes
+	if pos == size && !s.r.files().WasDiscarded(end) { // otherwise the records may be in the corrupt bytes
 		s.add(end, s.known.LostEnd(end, last.BaseOffset(), size))
 	}
 	return nil
@@ -147,9 +145,9 @@ func (s *missingSearch) findLostLog() (err error) {
 
 // lastKnownBase returns the base offset of the last segment of a log whose .log files are all gone, or math.MaxInt64 if
 // no file shows it.
-func (r *Reader) lastKnownBase(found *dirListing) (int64, error) {
+func (r *Reader) lastKnownBase(found *logfiles.Listing) (int64, error) {
 	_, metadata, err := verification.ReadAll(r.o.FS, r.Dir())
-	bases := found.orphans()
+	bases := found.Orphans()
 	for _, m := range metadata {
 		bases = append(bases, m.NextBase)
 	}

@@ -4,6 +4,9 @@ import (
 	"errors"
 	"fmt"
 
+	"tidemark/internal/storage/commitlog/internal/logfiles"
+	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/integrity/dataloss"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )
@@ -43,7 +46,7 @@ func (r *Reader) loadOffline() error {
 	if err != nil {
 		return err
 	}
-	r.loadUndecided(found)
+	r.loadUndecided(layout.ParseUndecided(found.Others...))
 	segments := r.openSegments(found)
 	end, endPos, err := endOfLastSegment(segments[len(segments)-1])
 	if err != nil {
@@ -55,7 +58,7 @@ func (r *Reader) loadOffline() error {
 	if r.Tiered() && r.o.Tier != nil {
 		r.setStart(r.start().At(r.o.StartOffset))
 	}
-	if err := r.setHoles(markers); err != nil {
+	if err := r.setHoles(r.offlineMarkers(markers, found, new(dataloss.Log))); err != nil {
 		release(segments)
 		return err
 	}
@@ -63,12 +66,12 @@ func (r *Reader) loadOffline() error {
 }
 
 // listOffline lists the directory as Open would leave it, so the listing has at least one segment.
-func (r *Reader) listOffline() (*dirListing, error) {
-	found, err := r.list()
+func (r *Reader) listOffline() (*logfiles.Listing, error) {
+	found, err := r.files().List()
 	if err != nil {
 		return nil, err
 	}
-	if found, err = r.finishSwap(found); err != nil || len(found.logs) > 0 {
+	if found, err = r.files().FinishSwap(found); err != nil || len(found.Logs) > 0 {
 		return found, err
 	}
 	first, err := segment.Create(r.env, r.o.StartOffset, r.segmentConfig(r.config()))
@@ -76,7 +79,7 @@ func (r *Reader) listOffline() (*dirListing, error) {
 		return nil, err
 	}
 	first.Release()
-	return r.list()
+	return r.files().List()
 }
 
 // endOfLastSegment returns the offset and the position after the last batch of the last segment.
@@ -91,7 +94,7 @@ func endOfLastSegment(last *segment.Segment) (end, pos int64, err error) {
 // ReplayLastStableOffset returns the last stable offset of a log from [OpenReader], which has no producer state. It
 // replays the batches after the newest producer snapshot, and writes only to memory.
 func (r *Reader) ReplayLastStableOffset() (int64, error) {
-	found, err := r.list()
+	found, err := r.files().List()
 	if err != nil {
 		return 0, err
 	}
@@ -103,11 +106,11 @@ func (r *Reader) ReplayLastStableOffset() (int64, error) {
 		}
 	}
 	defer release(v.segments)
-	replay := replayer{log: r, producers: r.newProducers(vfs.Overlay(r.o.FS), found.snapshots)}
-	if err := replay.load(v.segments, r.StartOffset(), v.end); err != nil {
+	replayer := r.newReplayer(r.newProducers(vfs.Overlay(r.o.FS), found.Snapshots))
+	if err := replayer.Load(v.segments, r.StartOffset(), v.end); err != nil {
 		return 0, err
 	}
-	if first, open := replay.producers.FirstUndecidedOffset(); open {
+	if first, open := replayer.Producers.FirstUndecidedOffset(); open {
 		return max(first, r.StartOffset()), nil
 	}
 	return v.end, nil
@@ -122,8 +125,8 @@ func EachSegment(o Options, fn func(SegmentInfo) error) (start, end int64, err e
 	if err != nil {
 		return 0, 0, fmt.Errorf("list log %s: %w", r.name, err)
 	}
-	start = max(r.o.StartOffset, found.logs[0])
-	for i, base := range found.logs {
+	start = max(r.o.StartOffset, found.Logs[0])
+	for i, base := range found.Logs {
 		info, err := r.describeListed(found, i)
 		if err != nil {
 			return 0, 0, fmt.Errorf("describe segment %020d: %w", base, err)
@@ -136,21 +139,21 @@ func EachSegment(o Options, fn func(SegmentInfo) error) (start, end int64, err e
 	return start, end, nil
 }
 
-func (r *Reader) describeListed(found *dirListing, i int) (SegmentInfo, error) {
+func (r *Reader) describeListed(found *logfiles.Listing, i int) (SegmentInfo, error) {
 	s := r.openSegment(found, i)
 	defer s.Release()
 	size, err := s.Size()
 	if err != nil {
 		return SegmentInfo{}, err
 	}
-	active := i == len(found.logs)-1
+	active := i == len(found.Logs)-1
 	var next int64
 	if active {
 		if next, size, err = endOfLastSegment(s); err != nil {
 			return SegmentInfo{}, err
 		}
 	} else {
-		next = found.logs[i+1]
+		next = found.Logs[i+1]
 	}
 	info, err := describeSegment(s, size, next, active)
 	return info, errors.Join(err, s.Unload())

@@ -3,10 +3,10 @@ package commitlog
 import (
 	"cmp"
 	"log/slog"
-	"math"
 	"time"
 
 	"tidemark/internal/kafka"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/disk/filecache"
 	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/index"
@@ -29,39 +29,10 @@ type Options struct {
 	Rand   func() uint64    // source for segment.jitter.ms; nil turns jitter off
 	Logger *slog.Logger     // may be nil
 
-	// RecoveryPoint and StartOffset come from the checkpoint files; 0 if the partition has no entry.
-	RecoveryPoint int64
-	StartOffset   int64
-	// StartLost means that the checkpoint was damaged and may have had an entry. StartVerified means that StartOffset
-	// comes from memory. Only a replica needs them; see package logstart.
-	StartLost, StartVerified bool
-	// FirstAtShutdown is the result of [Reader.FirstBaseOffset] at the last shutdown, if nobody has opened the log since.
-	// Only a tiered replica needs it.
-	FirstAtShutdown *int64
-	// HighWatermark comes from its checkpoint file. After a clean shutdown, an unreplicated log never ends below it.
-	HighWatermark int64
-	// FirstDirty comes from the cleaner's checkpoint. Below it, compaction may have left gaps.
-	FirstDirty int64
-	// LowerFirstDirty, if set, corrects that checkpoint when Open finds FirstDirty too high.
+	Kind recovery.Kind
+	recovery.LastRun
+	// LowerFirstDirty, if set, corrects the cleaner's checkpoint when Open finds FirstDirty too high.
 	LowerFirstDirty func(offset int64) error
-	// Clean means that the last shutdown was clean, so Open skips recovery.
-	Clean bool
-	// SyncedTo is for a log that is known to be synced beyond RecoveryPoint. Recovery checks the batches below it, but
-	// neither rewrites them nor takes them for torn writes.
-	SyncedTo int64
-	// AppendsSynced means that the last run synced each append before it acknowledged the records or rolled the segment.
-	// Config cannot tell, because it may have changed since.
-	AppendsSynced bool
-	// KeepIntact means that RecoveryPoint may be far too low, so corruption above it need not come from a crash. A log
-	// without other replicas then truncates no intact batch.
-	KeepIntact bool
-
-	// Gapless is for the metadata log, which must not miss any offset. If no good batch follows bad bytes, the log is
-	// truncated there, even if it is known to have been longer.
-	Gapless bool
-	// Replicated is set for all partitions of a broker in a cluster. Sole is also set if the partition has only this
-	// replica.
-	Replicated, Sole bool
 	// FindHoles makes Open look for missing files even though no other replica has their records. It needs the true
 	// Config and checkpoint entries. Without it, such a log has only the holes that an earlier Open has marked.
 	FindHoles bool
@@ -146,19 +117,6 @@ type Options struct {
 	// VerifyTransactions rejects transactional batches that open a transaction without [AppendOptions.VerifiedTransaction]
 	// (transaction.partition.verification.enable).
 	VerifyTransactions bool
-}
-
-// canRefetch reports whether the log can get missing records back from another replica. Such a log must never skip
-// their offsets. Any other log must never reuse them. Only Open may ask, because replicas can be added and removed
-// later; see [Reader.HasPeers].
-func (o Options) canRefetch() bool { return o.Replicated && !o.Sole }
-
-// firstUnsynced returns the offset from which batches may exist only in the page cache.
-func (o Options) firstUnsynced() int64 {
-	if o.Clean {
-		return math.MaxInt64
-	}
-	return max(o.RecoveryPoint, o.SyncedTo)
 }
 
 func (o Options) withDefaults() Options {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tidemark/internal/storage/commitlog/internal/deletedfiles"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/disk/filecache"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
@@ -40,11 +41,11 @@ func openQueued(t *testing.T, w *testLog, many int) (queue *[]func(), syncs, who
 	syncAll, err := w.syncAll()
 	must.Succeed(t, err)
 	w.log, err = Open(Options{
-		FS: w.fs, Dir: testDir, Topic: "t", Config: w.cfg, Clock: w.clock, Clean: true,
-		SyncAll: syncAll, SyncAllMinFiles: many,
+		FS: w.fs, Dir: testDir, Topic: "t", Config: w.cfg, Clock: w.clock, SyncAll: syncAll, SyncAllMinFiles: many,
 		Files: filecache.New(w.fs, 4), Pages: index.NewCache(64 << 10),
 		Background: func(task func()) { *queue = append(*queue, task) },
 		After:      func(_ time.Duration, task func()) { w.later = append(w.later, task) },
+		LastRun:    recovery.LastRun{Clean: true},
 	})
 	must.Succeed(t, err)
 	return queue, syncs, whole

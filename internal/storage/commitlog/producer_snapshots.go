@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"tidemark/internal/storage/commitlog/internal/replay"
 	"tidemark/internal/storage/commitlog/logview"
 	"tidemark/internal/storage/format/producerstate"
 	"tidemark/vfs"
@@ -45,7 +46,7 @@ func (l *Log) ProducerSnapshot(view *logview.Snapshot, i int) ([]byte, error) {
 // ExpectsProducerSnapshot reports whether a replica should have an intact producer snapshot at a base offset. That is
 // never so while a repair is pending, because a replay would skip its batches.
 func (l *Log) ExpectsProducerSnapshot(base int64) bool {
-	if !l.o.Replicated || base <= l.StartOffset() || l.env.Corruptions() > 0 && l.corruptFrom(0) {
+	if !l.o.Kind.InCluster() || base <= l.StartOffset() || l.env.Corruptions() > 0 && l.corruptFrom(0) {
 		return false
 	}
 	l.mu.Lock() // a roll publishes the segment before it writes the snapshot
@@ -55,7 +56,7 @@ func (l *Log) ExpectsProducerSnapshot(base int64) bool {
 
 // replayBefore builds the producer snapshot for the start of segment i in memory, without changing any file.
 func (l *Log) replayBefore(v *logView, i int) ([]byte, error) {
-	found, err := l.list()
+	found, err := l.files().List()
 	if err != nil {
 		return nil, err
 	}
@@ -64,11 +65,11 @@ func (l *Log) replayBefore(v *logView, i int) ([]byte, error) {
 		return nil, err
 	}
 	defer release(before)
-	replay := replayer{log: &l.Reader, producers: l.newProducers(vfs.Overlay(l.o.FS), found.snapshots)}
-	if err := replay.load(before, 0, v.segments[i].BaseOffset()); err != nil {
+	replayer := l.newReplayer(l.newProducers(vfs.Overlay(l.o.FS), found.Snapshots))
+	if err := replayer.Load(before, 0, v.segments[i].BaseOffset()); err != nil {
 		return nil, err
 	}
-	return producerstate.EncodeSnapshot(replay.producers.ActiveProducers()), nil
+	return producerstate.EncodeSnapshot(replayer.Producers.ActiveProducers()), nil
 }
 
 // addSnapshot stores a snapshot that was rebuilt from the segments in v, unless the disk is full. It returns errGone if
@@ -85,5 +86,49 @@ func (l *Log) addSnapshot(v *logView, offset int64, data []byte) error {
 	if err := l.writer.producers.AddSnapshot(offset, data); err != nil && !IsFull(err) {
 		return l.fail("write a producer snapshot of "+l.name, err)
 	}
+	return nil
+}
+
+// loadProducers removes the stray snapshots of a log that is being opened, and restores its producer state.
+//
+// If there is no snapshot after a clean shutdown, Kafka assumes an old log and starts with an empty state. This code
+// replays the whole log instead, because otherwise consumers could see records of open transactions.
+func (l *Log) loadProducers() error {
+	v := l.view.Load()
+	var keep []int64
+	for _, s := range v.segments {
+		keep = append(keep, s.BaseOffset())
+	}
+	// Snapshots stay only at base offsets, with one exception: inside a large active segment, a truncation of the
+	// uncommitted records would start its replay at the last committed snapshot.
+	committed := l.lastCommittedSnapshot()
+	if l.HasPeers() && v.endPos > producerstate.SavepointBytes && v.active().BaseOffset() < committed && committed < v.end {
+		keep = append(keep, committed)
+	}
+	if err := l.writer.producers.RemoveStraySnapshots(keep); err != nil {
+		return err
+	}
+	return l.reloadProducers(v.end)
+}
+
+// lastCommittedSnapshot returns the offset of the last snapshot at or below the checkpointed high watermark, or -1.
+func (l *Log) lastCommittedSnapshot() int64 {
+	for _, offset := range slices.Backward(l.writer.producers.Snapshots()) {
+		if offset <= l.o.HighWatermark {
+			return offset
+		}
+	}
+	return -1
+}
+
+// reloadProducers brings the writer's producer state to the log end offset, and writes a snapshot there.
+func (l *Log) reloadProducers(end int64) error {
+	segments := l.currentSegments()
+	replayer := l.newReplayer(l.writer.producers)
+	replayer.SnapshotAt = replay.SnapshotOffsets(segments)
+	if err := replayer.Load(segments, l.StartOffset(), end); err != nil {
+		return err
+	}
+	l.refreshFirstUnstable()
 	return nil
 }

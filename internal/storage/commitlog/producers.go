@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"time"
 
+	"tidemark/internal/storage/commitlog/internal/replay"
 	"tidemark/internal/storage/commitlog/logview"
 	"tidemark/internal/storage/commitlog/validation"
 	"tidemark/internal/storage/format/producerstate"
-	"tidemark/internal/storage/index"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
 )
@@ -72,6 +72,15 @@ func (r *Reader) newProducers(fsys vfs.FS, snapshots []int64) *producerstate.Man
 	}, snapshots)
 }
 
+// newReplayer returns a replayer that marks undecided transactions in this log.
+func (r *Reader) newReplayer(producers *producerstate.Manager) *replay.Replayer {
+	replayer := &replay.Replayer{Producers: producers, Logger: r.o.Logger, MarkUndecided: r.markUndecided}
+	if !r.HasPeers() { // a replica leaves expiry to [Log.ExpireProducers], which does not rely on its own clock alone
+		replayer.NowMs = r.now()
+	}
+	return replayer
+}
+
 // producerUpdate checks a batch against the state of its producer. It returns nil if the batch has no producer id.
 func (l *Log) producerUpdate(b producerstate.Batch, o AppendOptions) (*producerstate.Update, error) {
 	if b.ProducerID < 0 {
@@ -112,18 +121,11 @@ func producerOrigin(o Origin) producerstate.Origin {
 
 func (l *Log) completeTxn(s *segment.Segment, done producerstate.CompletedTxn) error {
 	if done.Aborted {
-		if err := s.AppendAborted(abortedTxn(done, l.writer.producers.LastStableOffset(done))); err != nil {
+		if err := s.AppendAborted(replay.AbortedTxn(done, l.writer.producers.LastStableOffset(done))); err != nil {
 			return err
 		}
 	}
 	return l.writer.producers.CompleteTxn(done)
-}
-
-func abortedTxn(done producerstate.CompletedTxn, lastStable int64) index.AbortedTxn {
-	return index.AbortedTxn{
-		ProducerID: done.ProducerID, FirstOffset: done.FirstOffset,
-		LastOffset: done.LastOffset, LastStableOffset: lastStable,
-	}
 }
 
 func (l *Log) readSnapshot(offset int64) ([]producerstate.Entry, bool) {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/test/golden"
 	"tidemark/test/harness/trial"
 	"tidemark/vfs"
@@ -61,7 +62,8 @@ func compareReader(t *testing.T, c golden.Case, tree golden.Tree, fsys *vfs.Mem,
 	got := answers(log)
 	twin := fsys.CrashClone(rand.New(rand.NewPCG(1, 1)), 1)
 	open, err := commitlog.Open(commitlog.Options{
-		FS: twin, Dir: dir, Topic: c.Info.Topic, Config: commitlog.DefaultConfig(), Clean: true,
+		FS: twin, Dir: dir, Topic: c.Info.Topic, Config: commitlog.DefaultConfig(),
+		LastRun: recovery.LastRun{Clean: true},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"testing"
 
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -46,13 +47,13 @@ func TestLogEndAfterACorruptLastBatch(t *testing.T) {
 		o    Options
 		want int64
 	}{
-		"clean stop":       {Options{Clean: true}, 15},
-		"flushed":          {Options{RecoveryPoint: 15}, 15},
-		"not flushed":      {Options{RecoveryPoint: 14}, 14},
+		"clean stop":       {Options{LastRun: recovery.LastRun{Clean: true}}, 15},
+		"flushed":          {Options{LastRun: recovery.LastRun{RecoveryPoint: 15}}, 15},
+		"not flushed":      {Options{LastRun: recovery.LastRun{RecoveryPoint: 14}}, 14},
 		"no checkpoint":    {Options{}, 14},
-		"replica":          {Options{Clean: true, RecoveryPoint: 15, Replicated: true}, 14},
-		"the only replica": {Options{RecoveryPoint: 15, Replicated: true, Sole: true}, 15},
-		"metadata log":     {Options{RecoveryPoint: 15, Gapless: true}, 14},
+		"replica":          {Options{Kind: recovery.Replica, LastRun: recovery.LastRun{Clean: true, RecoveryPoint: 15}}, 14},
+		"the only replica": {Options{Kind: recovery.OnlyReplica, LastRun: recovery.LastRun{RecoveryPoint: 15}}, 15},
+		"metadata log":     {Options{Kind: recovery.MetadataLog, LastRun: recovery.LastRun{RecoveryPoint: 15}}, 14},
 	} {
 		c.o.FS, c.o.Dir, c.o.Topic, c.o.Config = stopped.clone(t).fs, testDir, "t", stopped.cfg
 		l, err := Open(c.o)
@@ -108,7 +109,8 @@ func TestIndexesAreRebuiltIfTheirSegmentEndsAtTheRecoveryPoint(t *testing.T) {
 
 func TestHighWatermarkBeginsAtTheLogStart(t *testing.T) {
 	r := stoppedReplica(t)
-	l, err := Open(Options{FS: r.fs, Dir: testDir, Topic: "t", Config: r.cfg, Clean: true, StartOffset: 5})
+	l, err := Open(Options{FS: r.fs, Dir: testDir, Topic: "t", Config: r.cfg,
+		LastRun: recovery.LastRun{Clean: true, StartOffset: 5}})
 	must.Succeed(t, err)
 	if l.highWatermark.Load() != 5 {
 		t.Errorf("high watermark %d, want 5", l.highWatermark.Load())

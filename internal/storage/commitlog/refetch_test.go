@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"testing"
 
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/disk/filecache"
 	"tidemark/internal/storage/index"
 	"tidemark/record"
@@ -29,8 +30,9 @@ func TestReplicaRefetchesAbortedTransactions(t *testing.T) {
 		must.Succeed(t, err)
 		must.Succeed(t, f.Truncate(int64(keep)))
 		must.Succeed(t, f.Close())
-		l, err := Open(Options{FS: fsys, Dir: testDir, Topic: "t", Config: DefaultConfig(), Clean: true,
-			Replicated: true, Files: filecache.New(fsys, 16), Pages: index.NewCache(64 << 10)})
+		l, err := Open(Options{FS: fsys, Dir: testDir, Topic: "t", Config: DefaultConfig(),
+			Files: filecache.New(fsys, 16), Pages: index.NewCache(64 << 10), Kind: recovery.Replica,
+			LastRun: recovery.LastRun{Clean: true}})
 		must.Succeed(t, err)
 		defer func() { must.Succeed(t, l.Abandon()) }()
 		must.Succeed(t, l.Replicate(content[whole:], 0, 0))

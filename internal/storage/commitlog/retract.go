@@ -30,7 +30,7 @@ func (l *Log) lockForAppend() error {
 // truncations of many logs share one checkpoint write.
 func (l *Log) retract() error {
 	var err error
-	if l.o.Replicated { // only a replica fills the same offsets again
+	if l.o.Kind.InCluster() { // only a replica fills the same offsets again
 		err = l.seals.InvalidateFrom(l.ActiveBaseOffset())
 	}
 	if err == nil && l.o.Retract != nil {

@@ -1,6 +1,10 @@
 package commitlog
 
-import "time"
+import (
+	"time"
+
+	"tidemark/internal/storage/commitlog/recovery"
+)
 
 // Role is everything that a log knows about the replica that it belongs to. It decides what the log may remove: a
 // replica that removed more than its leader would spread the loss once it is elected. Its functions may be nil.
@@ -26,7 +30,7 @@ type Role struct {
 
 // initialRole applies until the first call of Attach. It lets nothing expire in a log that has other replicas.
 func initialRole(o Options) *Role {
-	if !o.canRefetch() {
+	if o.Kind != recovery.Replica {
 		return &Role{Leads: true}
 	}
 	return &Role{HasPeers: true, PeerTime: func(own time.Time) (time.Time, bool) { return own, false }}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"tidemark/internal/storage/commitlog/internal/logfiles"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
@@ -60,7 +61,7 @@ type tieredFS struct {
 // owner returns the remote segment that a file belongs to, or nil.
 func (t tieredFS) owner(name string) (s *segment.RemoteSegment, suffix string) {
 	base, suffix, ok := layout.ParseFile(filepath.Base(name))
-	if !ok || filepath.Dir(name) != t.dir || suffix != layout.Log && indexKinds[suffix] == 0 {
+	if !ok || filepath.Dir(name) != t.dir || suffix != layout.Log && !logfiles.IsIndex(suffix) {
 		return nil, ""
 	}
 	return t.segments[base], suffix

@@ -14,6 +14,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/segment"
 	"tidemark/internal/storage/tier"
@@ -165,8 +166,8 @@ func openVirtual(t *testing.T, v *virtualSegment, start int64) *virtualLog {
 	must.Succeed(t, mem.MkdirAll("/t-0", 0o755))
 	must.Succeed(t, vfs.WriteFileAtomic(mem, "/t-0/"+layout.FileName(v.next(), layout.Log), nil))
 	var err error
-	l.Log, err = commitlog.Open(commitlog.Options{FS: mem, Dir: "/t-0", Topic: "t", TopicID: kafka.UUID{1}, Config: cfg,
-		Clock: time.Now, Tier: l, StartOffset: start})
+	l.Log, err = commitlog.Open(commitlog.Options{FS: mem, Dir: "/t-0", Topic: "t", TopicID: kafka.UUID{1},
+		Config: cfg, Clock: time.Now, Tier: l, LastRun: recovery.LastRun{StartOffset: start}})
 	must.Succeed(t, err)
 	t.Cleanup(func() { must.Succeed(t, l.Close()) })
 	return l

@@ -81,7 +81,8 @@ func (l *Log) SkipTo(next int64) error {
 		return err
 	}
 	last := l.view.Load().active()
-	leavesHole := l.o.FindHoles && !l.o.canRefetch()
+	size := l.view.Load().endPos
+	leavesHole := l.o.FindHoles
 	if leavesHole {
 		if err := l.markHole(end); err != nil {
 			return l.failUnlessFull("mark the lost records of "+l.name, err)
@@ -91,7 +92,7 @@ func (l *Log) SkipTo(next int64) error {
 		return l.failUnlessFull("roll "+l.name, err)
 	}
 	if leavesHole {
-		gaps, err := last.Gaps(next)
+		gaps, err := last.Gaps(size, next)
 		if err != nil {
 			return l.fail("mark the lost records of "+l.name, err)
 		}

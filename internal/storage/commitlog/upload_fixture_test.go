@@ -13,6 +13,7 @@ import (
 	"sync"
 	"testing"
 
+	"tidemark/internal/storage/commitlog/internal/replay"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/format/producerstate"
@@ -178,8 +179,8 @@ func (w *uploadLog) replay(end int64) *producerstate.Manager {
 	for _, batch := range w.history[:end] {
 		h, err := record.ParseHeader(batch)
 		must.Succeed(w.t, err)
-		r := replayer{producers: m}
-		must.Succeed(w.t, r.batch(h, func() ([]byte, error) { return batch, nil }, nil))
+		r := replay.Replayer{Producers: m}
+		must.Succeed(w.t, r.Batch(h, func() ([]byte, error) { return batch, nil }, nil))
 	}
 	m.UpdateHighWatermark(end)
 	return m

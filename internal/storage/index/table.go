@@ -449,14 +449,38 @@ func (t *preallocatedTable) Truncate(offset int64) error {
 func (t *preallocatedTable) Reset() error {
 	t.wmu.Lock()
 	defer t.wmu.Unlock()
+	s, err := t.emptyLocked()
+	if err != nil {
+		return err
+	}
+	return t.resize(s, t.fullSize())
+}
+
+// emptyLocked creates or truncates the file. The caller holds wmu.
+func (t *preallocatedTable) emptyLocked() (state, error) {
 	t.buffered = entryBuffer{}
 	t.file.CreateOnNextUse()
 	if err := t.file.Truncate(0); err != nil {
-		return fmt.Errorf("reset index: %w", err)
+		return state{}, fmt.Errorf("reset index: %w", err)
 	}
 	s := state{loaded: true, generation: t.o.Pages.NewGeneration()}
 	t.shrinkTo(s, checksums{})
-	return t.resize(s, t.fullSize())
+	return s, nil
+}
+
+// copyFrom replaces the content of the file with the entries of another index, which must not change meanwhile.
+func (t *preallocatedTable) copyFrom(source *table) error {
+	data, err := source.Bytes()
+	if err != nil {
+		return err
+	}
+	t.wmu.Lock()
+	defer t.wmu.Unlock()
+	if _, err := t.emptyLocked(); err != nil {
+		return err
+	}
+	t.buffered = entryBuffer{data: data, last: source.snapshot().last}
+	return t.writeBufferedLocked()
 }
 
 // CanHold reports whether an offset lies at most 2^31-1 above the base offset.

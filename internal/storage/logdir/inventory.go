@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/base/parallel"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/integrity/dataloss"
@@ -120,7 +121,7 @@ func (v *Inventory) Check(e ExpectedLog) error {
 		known.StartOffset = max(known.StartOffset, MarkedStart(f.dir.fs, f.path()))
 	}
 	return commitlog.CheckIntact(commitlog.Options{FS: f.dir.fs, Dir: f.path(), Topic: f.tp.Topic,
-		Partition: f.tp.Partition, Config: commitlog.DefaultConfig(), Sole: e.Sole}, known)
+		Partition: f.tp.Partition, Config: commitlog.DefaultConfig(), Kind: recovery.ReplicaKind(e.Sole)}, known)
 }
 
 // CheckAll returns the result of [Inventory.Check] for each log. It checks them in parallel.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/segment"
@@ -26,9 +27,7 @@ func (m *Manager) logOptions(f foundDir, whole vfs.Whole, a Assignment) commitlo
 	o := commitlog.Options{
 		FS: m.opts.FS, Dir: f.path(), Topic: f.tp.Topic, Partition: f.tp.Partition, TopicID: a.TopicID, Config: a.Config,
 		Clock: m.opts.Clock, Rand: m.opts.Rand, Logger: m.opts.Logger,
-		RecoveryPoint: f.dir.recoveryPoints[f.tp], StartOffset: f.dir.startOffsets[f.tp],
-		HighWatermark: f.dir.highWatermarks[f.tp], Clean: f.closedCleanly(),
-		Files: m.opts.Files, Pages: m.opts.Pages, Replicated: m.opts.Replicated, Sole: a.Sole || !a.Assigned,
+		Files: m.opts.Files, Pages: m.opts.Pages,
 		Background:             m.opts.Scheduler.Background,
 		After:                  func(delay time.Duration, task func()) { m.scheduleIO(m.removalDelay(d, delay), task) },
 		Timer:                  m.scheduleIO,
@@ -44,25 +43,14 @@ func (m *Manager) logOptions(f foundDir, whole vfs.Whole, a Assignment) commitlo
 		ProducerIDExpirationMs: settings.ProducerIDExpirationMs,
 		VerifyTransactions:     settings.VerifyTransactions,
 	}
-	_, listed := f.dir.startOffsets[f.tp]
-	o.StartLost = d.startOffsetsLost && !listed
-	// In each of these cases the recovery point may be far too low, so corruption above it need not come from a crash.
-	o.KeepIntact = d.recoveryPointsLost || d.clean.Found || !a.Assigned || f.state != layout.Live
+	if m.opts.Replicated {
+		o.Kind = recovery.ReplicaKind(a.Sole || !a.Assigned)
+	}
 	o.FindHoles = a.Assigned && a.Sole && f.state == layout.Live
 	o.Missing = a.Missing
-	if o.Replicated || o.FindHoles || !o.Clean {
+	o.LastRun = f.lastRun(a)
+	if m.opts.Replicated || o.FindHoles || !o.Clean {
 		o.FirstDirty = firstDirty(m.cleaner.FirstDirty(d.path, tp))
-	}
-	if f.state == layout.Live {
-		o.FirstAtShutdown = d.localStarts.Of(tp)
-		o.AppendsSynced = d.syncedLogs.all()[tp]
-	}
-	ownsEntries := f.state == layout.Live || f.state == layout.Future && a.Assigned
-	if !ownsEntries {
-		// The checkpoint entries describe another directory of the same partition.
-		o.RecoveryPoint = 0
-		o.StartOffset = 0
-		o.HighWatermark = 0
 	}
 	if m.opts.ReadOnly == nil {
 		o.ShortOfSpace, o.Reserved = m.spaceOf(d, o.Dir, whole == nil)
@@ -80,6 +68,26 @@ func (m *Manager) logOptions(f foundDir, whole vfs.Whole, a Assignment) commitlo
 		o.SyncAll = whole.Sync
 	}
 	return o
+}
+
+// lastRun returns what the log directory knows about the last run of a log, except for the cleaner's checkpoint.
+func (f foundDir) lastRun(a Assignment) recovery.LastRun {
+	d := f.dir
+	_, listed := d.startOffsets[f.tp]
+	run := recovery.LastRun{Clean: f.closedCleanly(), StartLost: d.startOffsetsLost && !listed}
+	// In each of these cases the recovery point may be far too low, so corruption above it need not come from a crash.
+	run.KeepIntact = d.recoveryPointsLost || d.clean.Found || !a.Assigned || f.state != layout.Live
+	if f.state == layout.Live {
+		run.FirstAtShutdown = d.localStarts.Of(f.tp)
+		run.AppendsSynced = d.syncedLogs.all()[f.tp]
+	}
+	// Otherwise the checkpoint entries describe another directory of the same partition.
+	if f.state == layout.Live || f.state == layout.Future && a.Assigned {
+		run.RecoveryPoint = d.recoveryPoints[f.tp]
+		run.StartOffset = d.startOffsets[f.tp]
+		run.HighWatermark = d.highWatermarks[f.tp]
+	}
+	return run
 }
 
 // firstDirty assumes that a whole log is compacted if the cleaner's checkpoint cannot be read.

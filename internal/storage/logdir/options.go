@@ -36,7 +36,7 @@ type Options struct {
 	// MetadataDir is metadata.log.dir. It is used to detect ZooKeeper-mode directories that were migrated to KRaft.
 	MetadataDir string
 
-	// Replicated is set for a broker in a cluster; see commitlog.Options.Replicated.
+	// Replicated is set for a broker in a cluster; see recovery.Kind.
 	Replicated bool
 	// GroupCommit makes the caller responsible for flush.messages; see commitlog.Options.FlushSlots.
 	GroupCommit bool

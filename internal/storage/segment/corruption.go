@@ -68,7 +68,7 @@ func (s *Segment) knownCorruption() corruptionList { return s.content.load().cor
 
 // Corruption returns the known corruption and the holes, sorted by position.
 func (s *Segment) Corruption() []Corruption {
-	return slices.Clone(s.withHoles(s.backend.allCorruption()))
+	return slices.Clone(WithHoles(s.backend.allCorruption(), s.Holes()))
 }
 
 // Corrupt reports whether any corruption or hole is known.
@@ -76,7 +76,7 @@ func (s *Segment) Corrupt() bool { return len(s.knownCorruption()) > 0 || s.HasH
 
 // lostError returns the cause if an offset lies in known corruption, and nil otherwise.
 func (s *Segment) lostError(offset int64) error {
-	for _, c := range s.withHoles(s.knownCorruption()) {
+	for _, c := range WithHoles(s.knownCorruption(), s.Holes()) {
 		if c.From <= offset && offset < c.To {
 			return c.Err
 		}

@@ -29,9 +29,10 @@ const (
 type fileSet struct {
 	log *filecache.File
 	indexSet
-	suffix    string     // appended to the file names, such as DeletedSuffix
-	deleted   bool       // the last Release removes the files
-	successor *successor // nil until [Segment.Replace]
+	suffix      string     // appended to the file names, such as DeletedSuffix
+	deleted     bool       // the last Release removes the files
+	logInMemory bool       // see [OpenMissing]
+	successor   *successor // nil until [Segment.Replace]
 	// generation changes when the log is truncated in place. It is also the cache key of the [timeSteps].
 	generation uint64
 	modifiedNs int64 // cached by [Segment.Stat]; 0 if unknown

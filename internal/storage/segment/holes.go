@@ -16,19 +16,24 @@ func (c Corruption) IsHole() bool {
 
 const reasonMissing = "records are missing because a segment file was removed or shortened"
 
-// Gaps returns the offset ranges below next that no intact batch covers. Only the log can tell which of them are holes,
-// because compaction leaves gaps too. It reads the whole segment, which must not grow meanwhile.
-func (s *Segment) Gaps(next int64) (gaps []Corruption, err error) {
+// Gap describes the offsets [from, to), whose batches would belong at a position of a .log file.
+func Gap(file string, pos, from, to int64) Corruption {
+	reason := fmt.Sprintf("%s (offsets %d to %d)", reasonMissing, from, to-1)
+	return Corruption{Pos: pos, End: pos, From: from, To: to,
+		Err: &record.CorruptError{File: file, Pos: pos, Offset: from, Reason: reason}}
+}
+
+// Gaps reads the first size bytes, and returns the offset ranges below next that no intact batch covers. Only the log
+// can tell which of them are holes, because compaction leaves gaps too.
+func (s *Segment) Gaps(size, next int64) (gaps []Corruption, err error) {
 	var end int64  // the position after the last intact batch
 	from := s.base // the offset after it
 	resumeAt := func(offset int64) {
 		if from < offset {
-			reason := fmt.Sprintf("%s (offsets %d to %d)", reasonMissing, from, offset-1)
-			gaps = append(gaps, Corruption{Pos: end, End: end, From: from, To: offset,
-				Err: &record.CorruptError{File: s.LogName(), Pos: end, Offset: from, Reason: reason}})
+			gaps = append(gaps, Gap(s.LogName(), end, from, offset))
 		}
 	}
-	err = s.EachIntact(func(pos int64, batch []byte) error {
+	err = s.eachIntact(size, func(pos int64, batch []byte) error {
 		h, err := record.ParseHeader(batch)
 		if h.Count >= 0 { // a compressed message of magic 0 or 1 has only its last offset
 			resumeAt(h.BaseOffset)
@@ -61,13 +66,14 @@ func (s *Segment) ContiguousUntil(pos, end int64) int64 {
 	return corruptionList(s.Holes()).goodUntil(pos, end)
 }
 
-// withHoles adds the holes to a list. A hole next to corrupt bytes becomes a part of their range.
-func (s *Segment) withHoles(corrupt corruptionList) corruptionList {
-	if !s.HasHoles() {
+// WithHoles merges the corrupt ranges and the holes of a segment. A hole next to corrupt bytes becomes a part of their
+// range. The result may be the first argument.
+func WithHoles(corrupt, holes []Corruption) []Corruption {
+	if len(holes) == 0 {
 		return corrupt
 	}
 	all := slices.Clone(corrupt)
-	for _, h := range s.Holes() {
+	for _, h := range holes {
 		if i := slices.IndexFunc(corrupt, func(c Corruption) bool { return c.Pos <= h.Pos && h.Pos <= c.End }); i >= 0 {
 			all[i].From = min(all[i].From, h.From)
 			all[i].To = max(all[i].To, h.To)

@@ -76,17 +76,26 @@ func (s *Segment) rebuildOnDisk() (txnProblem string, err error) {
 	if err := s.mayStoreIndexes(); err != nil {
 		return "", err
 	}
-	b := s.newBuilder(
-		index.OpenOffsetIndex(s.draftOptions(layout.OffsetIndex)), index.OpenTimeIndex(s.draftOptions(layout.TimeIndex)))
+	b := s.newDraftBuilder()
 	if txnProblem, err = s.rebuildWith(b); err == nil {
 		return txnProblem, s.env.Files.FS().SyncDir(s.env.Dir())
 	}
 	if !b.published {
-		// The next startup removes the files if this fails.
-		_ = b.offsets.Remove()
-		_ = b.times.Remove()
+		b.remove()
 	}
 	return "", err
+}
+
+// newDraftBuilder returns a builder whose files have temporary names.
+func (s *Segment) newDraftBuilder() *indexBuilder {
+	return s.newBuilder(
+		index.OpenOffsetIndex(s.draftOptions(layout.OffsetIndex)), index.OpenTimeIndex(s.draftOptions(layout.TimeIndex)))
+}
+
+// remove deletes the files of a draft. The next startup removes them if that fails.
+func (b *indexBuilder) remove() {
+	_ = b.offsets.Remove()
+	_ = b.times.Remove()
 }
 
 // rebuildWith fills the builder's indexes and publishes them. It checks the transaction index in the same pass, and
@@ -176,12 +185,24 @@ func (s *Segment) installIndexes(b *indexBuilder, appended *backlog) error {
 	if denied != nil {
 		return nil
 	}
+	if b.inMemory {
+		return s.removeOutdatedIndexes()
+	}
+	return s.renameDrafts(b)
+}
+
+// removeOutdatedIndexes is for indexes that stay in memory. Kafka would trust the outdated files, but it rebuilds
+// missing ones.
+func (s *Segment) removeOutdatedIndexes() error {
+	fsys := s.env.Files.FS()
+	return cmp.Or(
+		ignoreMissing(fsys.Remove(s.path(layout.OffsetIndex))), ignoreMissing(fsys.Remove(s.path(layout.TimeIndex))))
+}
+
+// renameDrafts gives the indexes of a builder their ordinary names.
+func (s *Segment) renameDrafts(b *indexBuilder) error {
 	offsets := s.path(layout.OffsetIndex)
 	times := s.path(layout.TimeIndex)
-	fsys := s.env.Files.FS()
-	if b.inMemory { // Kafka would trust the outdated files, but it rebuilds missing ones
-		return cmp.Or(ignoreMissing(fsys.Remove(offsets)), ignoreMissing(fsys.Remove(times)))
-	}
 	if err := cmp.Or(b.offsets.RenameExisting(offsets), b.times.RenameExisting(times)); err != nil {
 		return err
 	}

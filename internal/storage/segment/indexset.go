@@ -28,6 +28,7 @@ type indexSet struct {
 	txnLevel    trustLevel // of the transaction index
 	seal        sealState
 	mustRebuild bool // see [Segment.RequireRebuild]
+	txnsInDoubt bool // a read-only segment has left the rebuild of its transaction index to [Segment.MakeWritable]
 	// largest is the largest timestamp of an inactive segment, or nil until a check or the [Metadata] provides it.
 	largest  *index.TimeEntry
 	estimate *int64 // see [Segment.EstimateLargest]; applies only while largest is nil
@@ -101,15 +102,16 @@ func (s *Segment) draftOptions(kind string) index.Options {
 	return s.indexOptions(s.env.join(name), false)
 }
 
-// errReadOnly means that the names of a segment's files may belong to another segment or log by now.
-var errReadOnly = errors.New("the segment was deleted, or its log was closed")
+// errReadOnly means that a segment may not use the names of its files yet, or that they may belong to another segment
+// or log by now.
+var errReadOnly = errors.New("the segment was deleted, or its log is not open")
 
 // mayStoreIndexes returns why a rebuild must not touch the directory, or nil. The result is final only under mu.
 func (s *Segment) mayStoreIndexes() error {
 	switch {
 	case s.isReplaced():
 		return errReplaced
-	case s.names.released():
+	case s.names.is(namesReleased), s.names.is(namesReadOnly):
 		return errReadOnly
 	}
 	return nil

@@ -13,7 +13,8 @@ type nameGuard struct {
 type nameState uint8
 
 const (
-	namesPending nameState = iota // the segment has no .log file with the ordinary name
+	namesPending  nameState = iota // the segment has no .log file with the ordinary name
+	namesReadOnly                  // the segment comes from [OpenReadOnly], and may not change its directory yet
 	namesOwned
 	namesReleased // the segment has left the log, or the log is closed; this is final
 )
@@ -43,10 +44,10 @@ func (g *nameGuard) whileOwned(change func()) bool {
 
 func (g *nameGuard) owned() bool { return g.whileOwned(func() {}) }
 
-func (g *nameGuard) released() bool {
+func (g *nameGuard) is(state nameState) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.state == namesReleased
+	return g.state == state
 }
 
 // release gives up the names. If the segment owns them, it calls cleanUp first.

@@ -24,6 +24,7 @@ type BatchFunc func(h record.Header, load func() ([]byte, error)) error
 // Recover reads every batch after an unclean shutdown, and rebuilds the offset and time index. It empties the
 // transaction index, which fn must fill again. limit is the base offset of the next segment, or 0 if there is none.
 // The segment must have no readers yet, so the indexes are rewritten in place, which also works on a full disk.
+// A segment from [OpenReadOnly] builds them in memory instead, and leaves all three to [Segment.StoreRecovered].
 //
 // If strict is true, Recover verifies checksums and gaps, and skips corruption that is followed by good batches.
 // Otherwise it stops at the first bad header. If fn returns a *record.CorruptError, the batch counts as corrupt. Any
@@ -54,8 +55,8 @@ func (s *Segment) recoverLocked(strict bool, limit int64, w *batchRewriter, fn B
 	}
 	s.size.Store(size)
 	defer s.flush.dirty.Store(true)
-	b := s.newBuilder(f.offsets, f.times)
-	if err := cmp.Or(b.reset(), s.resetTxns()); err != nil {
+	b, unstored, err := s.startRecovery()
+	if err != nil {
 		return r, err
 	}
 	if strict { // only a strict scan visits all good batches, which the timestamp summary needs
@@ -82,13 +83,27 @@ func (s *Segment) recoverLocked(strict bool, limit int64, w *batchRewriter, fn B
 	if err := b.write(true); err != nil {
 		return r, err
 	}
-	s.publishIndexes(b, 0)
+	s.publishIndexes(b, unstored)
 	s.setTxnTrust(compared)
 	if strict {
 		s.setVerified()
 		s.summary.set(b.summary)
 	}
 	return r, nil
+}
+
+// startRecovery returns a builder with empty indexes, and which of them are not in the segment's files.
+func (s *Segment) startRecovery() (b *indexBuilder, unstored PresentFiles, err error) {
+	f := s.files()
+	if !s.names.is(namesReadOnly) {
+		b = s.newBuilder(f.offsets, f.times)
+		return b, 0, cmp.Or(b.reset(), s.resetTxns())
+	}
+	b = s.newBuilder(memoryIndexes(s.base, s.cfg.MaxIndexBytes))
+	s.publishIndexes(b, HasIndex|HasTime) // the check of a leader epoch must not use the entries on disk
+	f.offsets.Retire(errSuperseded)
+	f.times.Retire(errSuperseded)
+	return b, HasIndex | HasTime, b.reset()
 }
 
 // recoverBatch indexes or rejects the scanner's batch, for which the BatchFunc has returned err.
@@ -108,17 +123,8 @@ func (s *Segment) recoverBatch(sc *scanner, r *RecoveryResult, b *indexBuilder, 
 	return nil
 }
 
-// KeepTail records the bytes after the last good batch as corruption instead of truncating them. next is the base
-// offset of the next segment.
-func (s *Segment) KeepTail(r RecoveryResult, next int64) {
-	cause := batchlog.AsCorruption(r.Corruption)
-	if r.TailBytes == 0 || cause == nil {
-		return
-	}
-	s.recordCorruption(Corruption{
-		Pos: r.SizeBytes, End: r.SizeBytes + r.TailBytes, From: r.NextOffset, To: next, Err: cause,
-	})
-}
+// KeepTail records the bytes after the last good batch as corruption instead of truncating them.
+func (s *Segment) KeepTail(tail Corruption) { s.recordCorruption(tail) }
 
 // TruncateTail shortens the log to size bytes, which must be the end of a batch. The indexes must have no entries past
 // that point.

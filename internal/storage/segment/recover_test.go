@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"tidemark/internal/storage/format/batchlog"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 	"tidemark/test/harness/must"
@@ -65,7 +66,8 @@ func TestRecoverKeepsInnerCorruption(t *testing.T) {
 		return nil
 	})
 	must.Succeed(t, err)
-	s.KeepTail(r, 140)
+	s.KeepTail(Corruption{Pos: r.SizeBytes, End: r.SizeBytes + r.TailBytes, From: r.NextOffset, To: 140,
+		Err: batchlog.AsCorruption(r.Corruption)})
 	var lost []int64
 	for _, d := range s.Corruption() {
 		lost = append(lost, d.From, d.To)

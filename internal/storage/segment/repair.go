@@ -15,8 +15,12 @@ func (s *Segment) EachIntact(fn func(pos int64, batch []byte) error) error {
 	if err != nil {
 		return err
 	}
+	return s.eachIntact(size, fn)
+}
+
+func (s *Segment) eachIntact(end int64, fn func(pos int64, batch []byte) error) error {
 	// No checksum covers the base offset of a batch. The option gaps detects one that is too high.
-	sc := s.scan(0, size, scanOptions{checksums: true, gaps: true, noIndex: true, skipCorruption: true})
+	sc := s.scan(0, end, scanOptions{checksums: true, gaps: true, noIndex: true, skipCorruption: true})
 	defer sc.close()
 	visit := func() error {
 		defer sc.reserve()()

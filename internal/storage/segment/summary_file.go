@@ -125,16 +125,29 @@ func (m *summaryStore) rejectLocked(cause error) {
 
 func (m *summaryStore) discardLocked() {
 	if m.hasFile() && m.names.state == namesOwned {
-		if err := ignoreMissing(m.env.Files.FS().Remove(m.path())); err != nil {
-			m.env.Logger.Warn("cannot remove a timestamp summary", "file", m.path(), "error", err)
-		}
-		m.closeFile()
+		m.removeFileLocked()
 	}
 	m.updateLocked(func(st *summaryState) {
 		st.sum = nil
 		st.file = fileMissing
 		st.sufficient = false
 	})
+}
+
+// removeRejected removes a file that was rejected while the segment was read-only.
+func (m *summaryStore) removeRejected() {
+	m.names.mu.Lock()
+	defer m.names.mu.Unlock()
+	if !m.hasFile() {
+		m.removeFileLocked()
+	}
+}
+
+func (m *summaryStore) removeFileLocked() {
+	if err := ignoreMissing(m.env.Files.FS().Remove(m.path())); err != nil {
+		m.env.Logger.Warn("cannot remove a timestamp summary", "file", m.path(), "error", err)
+	}
+	m.closeFile()
 }
 
 func ignoreMissing(err error) error {

@@ -13,9 +13,13 @@ import (
 // unless the log contradicts them, because their markers may have been lost to compaction or corruption. The caller
 // holds checkMu.
 //
-// If Env.Aborted is nil, nothing can replay the log. There is then nothing to compare the index with, so it is old as
+// If Env.Aborted is nil, nothing can replay the log. There is then nothing to compare the index with, so it is used as
 // it is.
 func (s *Segment) rebuildTxns(reason string) error {
+	if s.names.is(namesReadOnly) { // the replay may have to mark transactions as undecided
+		s.current.update(func(f *fileSet) { f.txnsInDoubt = true })
+		return nil
+	}
 	if s.env.Aborted != nil {
 		s.setTxnTrust(unchecked)
 		if err := s.replayTxns(reason); err != nil {

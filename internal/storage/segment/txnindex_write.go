@@ -89,7 +89,7 @@ func (s *Segment) truncateTxns(offset int64) error {
 	return nil
 }
 
-// resetTxns empties the index in place, for a recovery.
+// resetTxns empties the index in place.
 func (s *Segment) resetTxns() error {
 	if !s.has(HasTxn) {
 		return nil

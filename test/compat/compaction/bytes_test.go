@@ -16,6 +16,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/jobs/cleaner"
@@ -164,7 +165,7 @@ func (s *subject) compact(t *testing.T, root string, now time.Time) {
 	clock := func() time.Time { return now }
 	log, err := commitlog.Open(commitlog.Options{FS: vfs.OS(), Dir: filepath.Join(root, name.String()), Topic: s.topic,
 		Config: s.config(), Clock: clock, ProducerIDExpirationMs: 1 << 50,
-		RecoveryPoint: activeBase(t, filepath.Join(root, name.String()))})
+		LastRun: recovery.LastRun{RecoveryPoint: activeBase(t, filepath.Join(root, name.String()))}})
 	if err != nil {
 		t.Fatal(err)
 	}

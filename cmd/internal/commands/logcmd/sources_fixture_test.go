@@ -12,6 +12,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/batchlog"
 	"tidemark/internal/storage/jobs/cleaner"
 	"tidemark/internal/storage/jobs/keyindexer"
@@ -83,8 +84,9 @@ func (n searchNode) openLog(tp kafka.TopicPartition, segmentBytes int32) *search
 	cfg, dir := commitlog.DefaultConfig(), filepath.Join(n.dir, tp.String())
 	cfg.SegmentBytes, cfg.SegmentMs, cfg.KeyIndex = segmentBytes, math.MaxInt64, true
 	cfg.CleanupPolicy = commitlog.CleanupCompact
-	log := must.Value(commitlog.Open(commitlog.Options{FS: vfs.OS(), Dir: dir, Topic: tp.Topic, Partition: tp.Partition,
-		TopicID: tiertest.PartitionOf(n, vfs.OS(), dir).TopicID, Config: cfg, Clock: searchClock, Clean: true}))
+	log := must.Value(commitlog.Open(commitlog.Options{FS: vfs.OS(), Dir: dir, Topic: tp.Topic,
+		Partition: tp.Partition, TopicID: tiertest.PartitionOf(n, vfs.OS(), dir).TopicID, Config: cfg,
+		Clock: searchClock, LastRun: recovery.LastRun{Clean: true}}))
 	return &searchLog{n, log, tp, map[int64][]int64{}, map[int64]bool{}, map[int64]int32{}}
 }
 

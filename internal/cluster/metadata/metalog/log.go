@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/base/locks"
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
 	"tidemark/vfs"
@@ -105,8 +106,8 @@ func (l *Log) openSegments(memory vfs.FS, clean bool) (*commitlog.Log, error) {
 	config.RetentionMs = -1
 	config.RetentionBytes = -1
 	o := commitlog.Options{FS: memory, Dir: l.dir, Topic: kafka.MetadataTopic, TopicID: kafka.MetadataTopicID,
-		Config: config, Gapless: true, Clock: l.o.Clock, Logger: quietLogger(l.o.Logger), Background: l.o.Background,
-		After: l.o.After, Failed: l.o.Failed, Metrics: l.o.Metrics}
+		Config: config, Clock: l.o.Clock, Logger: quietLogger(l.o.Logger), Background: l.o.Background, After: l.o.After,
+		Failed: l.o.Failed, Metrics: l.o.Metrics, Kind: recovery.MetadataLog}
 	o.ParallelSyncs = 1 // there are few segments, and a fixed order makes a simulated crash repeatable
 	if memory == nil {
 		o.FS = l.o.FS

@@ -13,6 +13,7 @@ import (
 
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/producerstate"
 	"tidemark/internal/storage/tier"
 	"tidemark/internal/storage/tier/bucket"
@@ -116,7 +117,7 @@ func (r *testReplica) open() {
 	must.Succeed(r.n.w, r.n.fs.SyncDir("/"))
 	log, err := commitlog.Open(commitlog.Options{FS: r.n.fs, Dir: dir, Topic: r.id.Topic, TopicID: r.id.TopicID,
 		Partition: r.id.Partition, Config: r.n.w.topic, Clock: time.Now, Tier: r.n.manager,
-		StartOffset: r.savedStart.Load()})
+		LastRun: recovery.LastRun{StartOffset: r.savedStart.Load()}})
 	must.Succeed(r.n.w, err)
 	log.UpdateHighWatermark(log.EndOffset())
 	r.log = log

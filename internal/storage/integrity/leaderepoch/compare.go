@@ -2,6 +2,7 @@ package leaderepoch
 
 import (
 	"context"
+	"log/slog"
 
 	"tidemark/internal/storage/commitlog/logview"
 	"tidemark/internal/storage/format/checkpoint"
@@ -107,4 +108,11 @@ func FindWrong(ctx context.Context, v *logview.Snapshot, entries []checkpoint.Ep
 	}
 	c.endRun()
 	return c.wrong, nil
+}
+
+// Correct makes the epochs agree with a span, in memory, and reports that.
+func Correct(epochs *checkpoint.LeaderEpochs, span checkpoint.EpochSpan, log *slog.Logger) {
+	log.Warn("the leader epoch checkpoint contradicts the batches; correcting it", "epoch", span.Epoch,
+		"first_offset", span.From, "next_offset", span.To)
+	epochs.Overwrite(span)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/proc"
@@ -80,7 +81,7 @@ func writeKeys(b *testing.B, root string, keys, size int, codec record.Codec) *c
 	cfg.MessageTimestampAfterMaxMs = 1 << 62
 	cfg.SegmentBytes = 256 << 20
 	log, err := commitlog.Open(commitlog.Options{FS: vfs.OS(), Dir: dir, Topic: testName.Topic, Config: cfg,
-		Clock: time.Now, Clean: true})
+		Clock: time.Now, LastRun: recovery.LastRun{Clean: true}})
 	must.Succeed(b, err)
 	value := bytes.Repeat([]byte("v"), size)
 	o := record.DefaultBuilderOptions()

@@ -12,6 +12,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/disk/filecache"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/index"
@@ -79,9 +80,9 @@ func (w *testLog) logger() *slog.Logger {
 func (w *testLog) open() error {
 	l, err := commitlog.Open(commitlog.Options{
 		FS: w.fs, Dir: testDir, Topic: testName.Topic, Config: w.cfg, Clock: w.clock, TopicID: kafka.UUID{1},
-		Clean: w.clean, StartOffset: w.start, Files: filecache.New(w.fs, 8), Pages: index.NewCache(64 << 10),
-		Logger: w.logger(),
-		After:  func(_ time.Duration, task func()) { w.later = append(w.later, task) },
+		Files: filecache.New(w.fs, 8), Pages: index.NewCache(64 << 10), Logger: w.logger(),
+		After:   func(_ time.Duration, task func()) { w.later = append(w.later, task) },
+		LastRun: recovery.LastRun{Clean: w.clean, StartOffset: w.start},
 	})
 	if err != nil {
 		return err

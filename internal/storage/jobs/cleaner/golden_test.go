@@ -14,6 +14,7 @@ import (
 
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/record"
 	"tidemark/test/golden"
@@ -48,7 +49,7 @@ func openGoldenTree(t *testing.T, c golden.Case, tree golden.Tree, retentionMs i
 	clock := func() time.Time { return g.now }
 	var err error
 	g.log, err = commitlog.Open(commitlog.Options{FS: g.mem, Dir: dir, Topic: g.name.Topic, Config: cfg, Clock: clock,
-		Clean: true, ProducerIDExpirationMs: math.MaxInt64})
+		ProducerIDExpirationMs: math.MaxInt64, LastRun: recovery.LastRun{Clean: true}})
 	must.Succeed(t, err)
 	g.log.UpdateHighWatermark(g.log.EndOffset())
 	g.c = New(Options{FS: g.mem, Config: DefaultConfig(), Clock: clock,

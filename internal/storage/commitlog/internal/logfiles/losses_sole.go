@@ -1,4 +1,4 @@
-package commitlog
+package logfiles
 
 import (
 	"errors"
@@ -16,11 +16,12 @@ import (
 // until an operator acts, so it needs a proof that nothing else explains: neither an interrupted compaction or deletion
 // by any broker, nor "tidemark log repair".
 
-// findSoleLosses returns the segments that are certainly missing or shortened, except at the end of the log. It also
+// FindSoleLosses returns the segments that are certainly missing or shortened, except at the end of the log. It also
 // returns the gaps that have another explanation, whose verification records are outdated. orphans are the base offsets
 // of indexes without a log. The log must have a segment.
-func (r *Reader) findSoleLosses(known *dataloss.Log, orphans []int64) (lost, explained []dataloss.Gap, err error) {
-	if err := r.readManifest(known); err != nil {
+func (d Dir) FindSoleLosses(known *dataloss.Log, orphans []int64, compacted bool,
+) (lost, explained []dataloss.Gap, err error) {
+	if err := d.readManifest(known); err != nil {
 		return nil, nil, err
 	}
 	start := known.Start()
@@ -28,16 +29,16 @@ func (r *Reader) findSoleLosses(known *dataloss.Log, orphans []int64) (lost, exp
 	if len(known.Segments) < 2 && !lostStart {
 		return nil, nil, nil
 	}
-	seals, metadata, err := verification.ReadAll(r.o.FS, r.Dir())
+	seals, metadata, err := verification.ReadAll(d.FS, d.Path)
 	if err != nil {
 		return nil, nil, err
 	}
 	var gaps []dataloss.Gap
-	if !r.config().CleanupPolicy.Compact() { // compaction changes sizes and removes files before it is checkpointed
+	if !compacted { // compaction changes sizes and removes files before it is checkpointed
 		for _, base := range orphans {
 			seals[base] = segment.Seal{SizeBytes: 1}
 		}
-		if gaps, err = r.findGaps(known, seals); err != nil {
+		if gaps, err = d.findGaps(known, seals); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -45,7 +46,7 @@ func (r *Reader) findSoleLosses(known *dataloss.Log, orphans []int64) (lost, exp
 		bases := slices.AppendSeq(slices.Collect(maps.Keys(seals)), maps.Keys(known.Manifest.Sizes))
 		lost = known.SegmentsFrom(start.Offset, slices.Values(bases))
 	}
-	stat := func(base int64) (fs.FileInfo, error) { return r.o.FS.Stat(r.path(layout.FileName(base, layout.Log))) }
+	stat := func(base int64) (fs.FileInfo, error) { return d.FS.Stat(d.Join(layout.FileName(base, layout.Log))) }
 	removed, err := known.RemovedSegments(metadata, stat)
 	if err != nil {
 		return nil, nil, err
@@ -55,18 +56,13 @@ func (r *Reader) findSoleLosses(known *dataloss.Log, orphans []int64) (lost, exp
 		switch {
 		case err != nil && !errors.Is(err, fs.ErrNotExist):
 			return nil, nil, err
-		case err == nil && (known.TailWasCut(gap.Segment, info.Size()) || r.wasDiscarded(gap.From)),
+		case err == nil && (known.TailWasCut(gap.Segment, info.Size()) || d.WasDiscarded(gap.From)),
 			err != nil && known.WasDeleting(gap.Segment):
 			explained = append(explained, gap)
 		default:
 			lost = append(lost, gap)
 		}
 	}
-	shortened, err := r.findShortened(known, seals, lost)
+	shortened, err := d.findShortened(known, seals, lost)
 	return append(lost, shortened...), explained, err
-}
-
-// wasDiscarded reports whether a repair has left a marker for the records that it removed from an offset on.
-func (r *Reader) wasDiscarded(offset int64) bool {
-	return r.marksDiscardedHole(layout.HoleMarkerName(offset))
 }

@@ -1,4 +1,4 @@
-package commitlog
+package logfiles
 
 import (
 	"errors"
@@ -10,31 +10,27 @@ import (
 	"tidemark/internal/storage/segment"
 )
 
-// finishSwap removes the leftovers of an interrupted deletion or compaction, and completes a replacement whose new
-// files are complete.
+// Leftovers are the files of an interrupted deletion, compaction, repair or split.
 //
 // As in Kafka, .cleaned files are incomplete. So are the .swap files from the lowest .cleaned file on, because they
 // belong to an unfinished split. Any other .swap file replaces the segments in its offset range.
-func (r *Reader) finishSwap(found *dirListing) (*dirListing, error) {
-	leftovers, swaps := r.classifyLeftovers(found)
-	if err := r.discardLeftovers(leftovers); err != nil {
-		return nil, err
+type Leftovers struct {
+	Discard  []string // the files that were deleted, or are incomplete
+	Swaps    []string // the complete .swap files
+	Replaced []string // the files that those replace
+}
+
+// FindLeftovers reads the batch headers of the complete .swap files.
+func (d Dir) FindLeftovers(found *Listing) (l Leftovers, _ error) {
+	l.Discard, l.Swaps = classifyLeftovers(found)
+	if len(l.Swaps) == 0 {
+		return l, nil
 	}
-	if len(swaps) == 0 {
-		return found, nil
-	}
-	from, to, err := r.swapRange(swaps)
+	from, to, err := d.swapRange(l.Swaps)
 	if err != nil {
-		return nil, err
+		return l, err
 	}
-	// A killed process may not have synced the names of the .swap files.
-	if err := r.o.FS.SyncDir(r.Dir()); err != nil {
-		return nil, err
-	}
-	all, err := r.o.FS.ReadDir(r.Dir())
-	if err != nil {
-		return nil, err
-	}
+	all, err := d.FS.ReadDir(d.Path)
 	for _, e := range all {
 		name := e.Name()
 		base, kind, ok := layout.ParseFile(name)
@@ -42,46 +38,89 @@ func (r *Reader) finishSwap(found *dirListing) (*dirListing, error) {
 			base, kind, ok = layout.ParseOwnFile(name)
 		}
 		if !ok || e.IsDir() || base < from || base >= to || strings.HasSuffix(name, segment.SwapSuffix) ||
-			slices.Contains(leftovers, name) {
+			slices.Contains(l.Discard, name) {
 			continue
 		}
 		swap := layout.FileName(base, layout.Log+segment.SwapSuffix)
-		if kind == layout.Snapshot && slices.Contains(swaps, swap) {
+		if kind == layout.Snapshot && slices.Contains(l.Swaps, swap) {
 			continue // the snapshot is also valid for the start of the replacement
 		}
-		r.o.Logger.Info("removing a file that was replaced", "file", name)
-		if err := r.o.FS.Remove(r.path(name)); err != nil {
-			return nil, err
+		l.Replaced = append(l.Replaced, name)
+	}
+	return l, err
+}
+
+// Resolve removes the leftovers, and puts the complete .swap files in place.
+func (d Dir) Resolve(l Leftovers) error {
+	if err := d.discardLeftovers(l.Discard); err != nil || len(l.Swaps) == 0 {
+		return err
+	}
+	// A killed process may not have synced the names of the .swap files.
+	if err := d.FS.SyncDir(d.Path); err != nil {
+		return err
+	}
+	for _, name := range l.Replaced {
+		d.Logger.Info("removing a file that was replaced", "file", name)
+		if err := d.FS.Remove(d.Join(name)); err != nil {
+			return err
 		}
 	}
 	// Without the .swap files, nothing would remove a replaced segment that a power loss brings back.
-	if err := r.o.FS.SyncDir(r.Dir()); err != nil {
-		return nil, err
+	if err := d.FS.SyncDir(d.Path); err != nil {
+		return err
 	}
-	for _, name := range swaps {
-		r.o.Logger.Info("completing an interrupted segment replacement", "file", name)
-		if err := r.o.FS.Rename(r.path(name), r.path(strings.TrimSuffix(name, segment.SwapSuffix))); err != nil {
-			return nil, err
+	for _, name := range l.Swaps {
+		d.Logger.Info("completing an interrupted segment replacement", "file", name)
+		if err := d.FS.Rename(d.Join(name), d.Join(strings.TrimSuffix(name, segment.SwapSuffix))); err != nil {
+			return err
 		}
-		if err := r.o.FS.SyncDir(r.Dir()); err != nil { // see renameToPlain
-			return nil, err
+		if err := d.FS.SyncDir(d.Path); err != nil { // see renameToPlain in package commitlog
+			return err
 		}
 	}
-	return r.list()
+	return nil
+}
+
+// FinishSwap resolves the leftovers of a listing, and returns a listing with the resulting segments.
+func (d Dir) FinishSwap(found *Listing) (*Listing, error) {
+	l, err := d.FindLeftovers(found)
+	if err == nil {
+		err = d.Resolve(l)
+	}
+	if err != nil || len(l.Swaps) == 0 {
+		return found, err
+	}
+	return d.List()
+}
+
+// RenameAllToSwap renames n replacements, sorted by base offset, from .cleaned to .swap. A startup discards the .swap
+// files from the lowest .cleaned file on. Renaming the first replacement last therefore commits all of them at once.
+func (d Dir) RenameAllToSwap(n int, rename func(i int) error) error {
+	for i := n - 1; i >= 0; i-- {
+		if n > 1 { // no rename may reach the disk before the .cleaned files or the previous rename
+			if err := d.FS.SyncDir(d.Path); err != nil {
+				return err
+			}
+		}
+		if err := rename(i); err != nil {
+			return err
+		}
+	}
+	return d.FS.SyncDir(d.Path)
 }
 
 // discardLeftovers durably removes the .swap files before the others. Without the .cleaned files, the next startup
 // would treat them as complete.
-func (r *Reader) discardLeftovers(names []string) error {
+func (d Dir) discardLeftovers(names []string) error {
 	for _, swap := range []bool{true, false} {
 		for _, name := range names {
 			if strings.HasSuffix(name, segment.SwapSuffix) != swap {
 				continue
 			}
-			r.o.Logger.Info("removing a leftover file", "file", name)
-			err := r.o.FS.Remove(r.path(name))
+			d.Logger.Info("removing a leftover file", "file", name)
+			err := d.FS.Remove(d.Join(name))
 			if err == nil && swap {
-				err = r.o.FS.SyncDir(r.Dir())
+				err = d.FS.SyncDir(d.Path)
 			}
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
@@ -92,9 +131,9 @@ func (r *Reader) discardLeftovers(names []string) error {
 }
 
 // classifyLeftovers separates the files to remove from the .swap files to complete.
-func (r *Reader) classifyLeftovers(found *dirListing) (leftovers, swaps []string) {
+func classifyLeftovers(found *Listing) (leftovers, swaps []string) {
 	lowestCleaned := int64(-1)
-	for _, name := range found.others {
+	for _, name := range found.Others {
 		if !strings.HasSuffix(name, segment.CleanedSuffix) {
 			continue
 		}
@@ -104,8 +143,8 @@ func (r *Reader) classifyLeftovers(found *dirListing) (leftovers, swaps []string
 			}
 		}
 	}
-	for _, name := range found.others {
-		if !isLeftover(name) {
+	for _, name := range found.Others {
+		if !IsLeftover(name) {
 			continue
 		}
 		base, _, numbered := layout.ParseFile(name)
@@ -127,8 +166,8 @@ func (r *Reader) classifyLeftovers(found *dirListing) (leftovers, swaps []string
 	return leftovers, swaps
 }
 
-// isLeftover is a quick test by suffix that avoids parsing most names.
-func isLeftover(name string) bool {
+// IsLeftover is a quick test by suffix that avoids parsing most names.
+func IsLeftover(name string) bool {
 	return strings.HasSuffix(name, segment.TemporarySuffix) || strings.HasSuffix(name, segment.CleanedSuffix) ||
 		strings.HasSuffix(name, segment.DeletedSuffix) || strings.HasSuffix(name, segment.SwapSuffix)
 }
@@ -142,7 +181,7 @@ func isTemporary(name string) bool {
 
 // swapRange returns the offsets [from, to) that the .swap logs cover. An empty log covers its base offset. In Kafka it
 // covers nothing, so that the transaction index of the replaced segment survives by mistake.
-func (r *Reader) swapRange(swaps []string) (from, to int64, err error) {
+func (d Dir) swapRange(swaps []string) (from, to int64, err error) {
 	from = int64(1) << 62
 	to = -1
 	for _, name := range swaps {
@@ -150,7 +189,7 @@ func (r *Reader) swapRange(swaps []string) (from, to int64, err error) {
 		if kind != layout.Log+segment.SwapSuffix {
 			continue
 		}
-		next, err := segment.ScanNextOffset(r.o.Files, r.path(name), base)
+		next, err := segment.ScanNextOffset(d.Files, d.Join(name), base)
 		if err != nil {
 			return 0, 0, err
 		}
@@ -158,32 +197,4 @@ func (r *Reader) swapRange(swaps []string) (from, to int64, err error) {
 		to = max(to, next, base+1)
 	}
 	return from, to, nil
-}
-
-// removeOrphans removes index files, timestamp summaries and key indexes that have no .log file. It returns their base
-// offsets.
-func (l *loader) removeOrphans(found *dirListing) ([]int64, error) {
-	bases := found.orphans()
-	for _, base := range bases {
-		present := found.present[base]
-		for kind, bit := range ownKinds { // Kafka leaves them behind when it deletes a segment
-			if present&bit == 0 {
-				continue
-			}
-			if err := l.o.FS.Remove(l.path(layout.OwnFileName(base, kind))); err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return nil, err
-			}
-		}
-		for kind, bit := range indexKinds {
-			if present&bit == 0 {
-				continue
-			}
-			name := layout.FileName(base, kind)
-			l.o.Logger.Warn("removing an index file that has no log file", "file", name)
-			if err := l.o.FS.Remove(l.path(name)); err != nil {
-				return nil, err
-			}
-		}
-	}
-	return bases, nil
 }

@@ -1,4 +1,4 @@
-package commitlog
+package logfiles
 
 import (
 	"slices"
@@ -12,7 +12,7 @@ import (
 // findShortened returns the inactive segments whose indexes have an entry after their last batch, except those in
 // found. That proves a loss even in a compacted log, because every cleaner and repair replaces the indexes together
 // with the log. It reads a segment only if that is empty or smaller than its recorded size.
-func (r *Reader) findShortened(known *dataloss.Log, seals map[int64]segment.Seal, found []dataloss.Gap,
+func (d Dir) findShortened(known *dataloss.Log, seals map[int64]segment.Seal, found []dataloss.Gap,
 ) (gaps []dataloss.Gap, _ error) {
 	for i, base := range known.Segments[:len(known.Segments)-1] {
 		next := known.Segments[i+1]
@@ -24,19 +24,19 @@ func (r *Reader) findShortened(known *dataloss.Log, seals map[int64]segment.Seal
 		if !known.Clean && recordedSize == 0 && next > known.RecoveryPoint {
 			continue
 		}
-		name := r.path(layout.FileName(base, layout.Log))
-		info, err := r.o.FS.Stat(name)
+		name := d.Join(layout.FileName(base, layout.Log))
+		info, err := d.FS.Stat(name)
 		if err != nil {
 			return nil, err
 		}
 		if info.Size() >= max(recordedSize, 1) {
 			continue
 		}
-		indexed := r.lastIndexedOffset(base)
+		indexed := d.lastIndexedOffset(base)
 		if indexed < max(base, known.StartOffset) || indexed >= next {
 			continue
 		}
-		end, err := segment.ScanNextOffset(r.o.Files, name, base)
+		end, err := segment.ScanNextOffset(d.Files, name, base)
 		if err != nil {
 			return nil, err
 		}
@@ -49,9 +49,9 @@ func (r *Reader) findShortened(known *dataloss.Log, seals map[int64]segment.Seal
 
 // lastIndexedOffset returns the highest offset in the last entries of a segment's offset and time index, or -1. An
 // index that cannot be read proves nothing, and neither do the zeros of a preallocated one.
-func (r *Reader) lastIndexedOffset(base int64) int64 {
+func (d Dir) lastIndexedOffset(base int64) int64 {
 	options := func(kind string) index.Options {
-		return index.Options{Files: r.o.Files, Name: r.path(layout.FileName(base, kind)), BaseOffset: base, ReadOnly: true}
+		return index.Options{Files: d.Files, Name: d.Join(layout.FileName(base, kind)), BaseOffset: base, ReadOnly: true}
 	}
 	last := int64(-1)
 	offsets := index.OpenOffsetIndex(options(layout.OffsetIndex))

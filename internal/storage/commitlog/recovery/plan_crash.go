@@ -1,0 +1,124 @@
+package recovery
+
+import (
+	"math"
+	"slices"
+	"sort"
+
+	"tidemark/internal/storage/segment"
+)
+
+// decideTruncation ends a log at the first offset that was lost in a crash.
+//
+// The disk may store unsynced writes in any order, so a crash can lose the offsets 100 to 119 but keep 120 to 150. The
+// log must then end at 100. Replicas compare only leader epochs and end offsets, which cannot reveal that records are
+// missing in the middle.
+func (p *planner) decideTruncation() {
+	keepsIntactBatches := p.Kind == MetadataLog || p.Kind != Replica && p.KeepIntact
+	if p.Clean || keepsIntactBatches {
+		return
+	}
+	for i := p.floor(p.RecoveryPoint - 1); i < p.plan.Keep; i++ {
+		for _, c := range p.badRanges(i) {
+			if p.isTornWrite(i, c) {
+				p.plan.Truncation = &c.From
+				return
+			}
+		}
+		if p.lostItsEnd(i) {
+			p.plan.Truncation = new(p.Segments[i].Next)
+			return
+		}
+	}
+}
+
+// floor returns the index of the kept segment that holds an offset, or else of the first one.
+func (p *planner) floor(offset int64) int {
+	return max(sort.Search(p.plan.Keep, func(i int) bool { return p.Segments[i].Base > offset })-1, 0)
+}
+
+// syncedEnd returns an offset below which no write can be torn. If each append was synced, neither the high watermark
+// nor a roll got ahead of the last sync.
+func (p *planner) syncedEnd() int64 {
+	synced := max(p.firstUnsynced(), p.plan.Start)
+	if !p.AppendsSynced {
+		return synced
+	}
+	return max(synced, p.HighWatermark, p.Segments[p.floor(p.plan.End-1)].Base)
+}
+
+// listed reports whether the manifest shows that segment i was synced, although the recovery point may not.
+func (p *planner) listed(i int) bool {
+	_, listed := p.Known.Manifest.Sizes[p.Segments[i].Base]
+	return listed
+}
+
+// isTornWrite reports whether a bad range of segment i counts as a write that the crash has torn. Any other corruption
+// stays in the log. A log that can fetch the records again truncates more readily than one that cannot.
+func (p *planner) isTornWrite(i int, c segment.Corruption) bool {
+	if belowRecoveryPoint := c.From < p.RecoveryPoint && c.To <= p.RecoveryPoint; belowRecoveryPoint || c.IsHole() {
+		return false
+	}
+	holdsNoOffsets := c.From >= c.To
+	looksTorn := c.From >= p.syncedEnd() && slices.Contains(p.Segments[i].Torn, c.Pos)
+	if p.Kind != Replica {
+		// Bytes after the last offset of a segment are no loss, and the disk may read an unreadable sector again.
+		harmless := holdsNoOffsets && c.End >= p.sizeOf(i)
+		return looksTorn && !harmless && !p.Segments[i].isUnreadable(c)
+	}
+	switch {
+	case p.listed(i):
+		return false
+	case holdsNoOffsets: // the lost bytes include the base offset of the next batch, which no checksum covers
+		return true
+	case c.To > p.HighWatermark && !p.AppendsSynced: // not known to be committed or synced
+		return true
+	}
+	return looksTorn // corruption of synced records is repaired in place
+}
+
+func (s *Segment) isUnreadable(c segment.Corruption) bool {
+	return c.IsUnreadable() || c.Pos == s.GoodBytes && s.Tail.Unreadable
+}
+
+// lostItsEnd reports whether offsets are missing between segment i and the next one, and only the crash explains that.
+func (p *planner) lostItsEnd(i int) bool {
+	s := &p.Segments[i]
+	next := p.nextOffset(i)
+	_, keepsTail := p.keptTail(i)
+	// The files prove that the crash was not the cause of a hole.
+	inHole := slices.ContainsFunc(p.holesOf(i), func(h segment.Corruption) bool {
+		return h.From <= s.Next && s.Next < h.To
+	})
+	if p.wasDurable(i) || s.Next >= next || keepsTail || inHole {
+		return false
+	}
+	return p.Kind == Replica || !p.mayHaveBeenRemoved(i)
+}
+
+// wasDurable reports whether segment i was synced or compacted before the crash, even under an earlier cleanup policy.
+// The checkpoints follow a compaction late, whereas the manifest precedes it.
+func (p *planner) wasDurable(i int) bool {
+	next := p.nextOffset(i)
+	if next <= max(p.RecoveryPoint, p.FirstDirty) {
+		return true
+	}
+	return p.Compacted && (p.listed(i) || next <= p.Known.Manifest.CompactedTo)
+}
+
+// mayHaveBeenRemoved reports whether compaction, a repair or a deleted file can explain the gap after segment i of a
+// log without other replicas. Consumers skip a gap, so in doubt the later records stay.
+func (p *planner) mayHaveBeenRemoved(i int) bool {
+	s := &p.Segments[i]
+	tooWide := p.nextOffset(i)-1-s.Base > math.MaxInt32 // no segment can have held these offsets
+	if p.listed(i) || s.Next < p.syncedEnd() || p.Compacted || tooWide || s.Repaired || slices.Contains(p.Orphans, s.Next) {
+		return true
+	}
+	// A log that was copied without its config and checkpoints shows compaction only by gaps inside its segments.
+	for j := p.floor(p.RecoveryPoint); j < p.plan.Keep; j++ {
+		if p.Segments[j].HasGaps && len(p.badRanges(j)) == 0 {
+			return true
+		}
+	}
+	return false
+}
