@@ -70,6 +70,9 @@ func reportCheck(env *cli.Env, o serveOptions, checked broker.CheckResult, start
 	if len(checked.Listeners) > 0 && status == 0 {
 		verdict, level = verdict+"; WARNING: clients or peers may not reach this node", slog.LevelWarn
 	}
+	if n := len(checked.Recovery.Logs); n > 0 && status == 0 {
+		verdict, level = verdict+"; WARNING: see the recovery plan for "+human.TerminalStyle.Count(int64(n), "log"), slog.LevelWarn
+	}
 	summary := []any{"status", status, "error", startErr}
 	if len(checked.Peers) > 0 {
 		missed := notReached(checked.Peers)
@@ -97,6 +100,7 @@ func reportCheck(env *cli.Env, o serveOptions, checked broker.CheckResult, start
 }
 
 func logCheckDetails(log *slog.Logger, checked broker.CheckResult) {
+	logRecovery(log, checked.Recovery)
 	for _, gap := range checked.Gaps {
 		log.Info("not checked", "what", gap.What, "why", gap.Why)
 	}
@@ -109,6 +113,7 @@ func logCheckDetails(log *slog.Logger, checked broker.CheckResult) {
 }
 
 func printCheckDetails(env *cli.Env, checked broker.CheckResult) {
+	printRecovery(env.Stdout, checked.Recovery)
 	for _, gap := range checked.Gaps {
 		_, _ = fmt.Fprintf(env.Stdout, "not checked: %s: %s\n", gap.What, gap.Why)
 	}

@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/coordinators/share/deadletter"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/observe/why"
+	"tidemark/internal/storage/logdir"
 )
 
 const (
@@ -33,6 +34,7 @@ type CheckResult struct {
 	Peers  []peercheck.Result
 	// Listeners holds the probable mistakes in the addresses that the node would advertise.
 	Listeners []*why.Finding
+	Recovery  logdir.RecoveryPreview
 }
 
 // Check returns the error that [Start] would return, and logs the same warnings. It writes no file, takes no lock,
@@ -55,7 +57,7 @@ func Check(ctx context.Context, o Options) (CheckResult, error) {
 		if !mayBeSpurious || pass == checkAttempts || !await.Sleep(ctx, checkBackoff<<(pass-1)) {
 			release()
 			return CheckResult{Holder: run.LockHolder(), Gaps: run.SkippedChecks(), Peers: p.checkedPeers,
-				Listeners: p.listenerFindings}, err
+				Listeners: p.listenerFindings, Recovery: p.recoveryPreview}, err
 		}
 	}
 }
@@ -103,12 +105,27 @@ func dryRunService(ctx context.Context, b *baseNode, dirs *disks, image *metadat
 			"tidemark log verify checks that, with this --config and the log directories")
 	}
 	if len(partitions) > 0 {
-		skipLogs(b)
+		if err := previewRecovery(ctx, b, dirs, image); err != nil {
+			return err
+		}
 	}
 	if err := b.listen(ctx); err != nil {
 		return err
 	}
 	return b.tiers.CheckBucket(ctx, image)
+}
+
+// previewRecovery plans the recovery of each log. The logs of a running node would look like those after a crash.
+func previewRecovery(ctx context.Context, b *baseNode, dirs *disks, image *metadata.Image) (err error) {
+	if b.dry.LockHolder() != "" {
+		skipLogs(b)
+		return nil
+	}
+	b.dry.Skip("whether the batches that recovery does not read are intact",
+		"tidemark log verify checks them without changing anything")
+	dirs.syncs.noteLastRun(image)
+	b.recoveryPreview, err = dirs.Logs().PreviewRecovery(ctx, dirs.assignments(func() *metadata.Image { return image }))
+	return err
 }
 
 func skipLogs(b *baseNode) {

@@ -18,6 +18,7 @@ import (
 	"tidemark/internal/broker/settings"
 	"tidemark/internal/config"
 	"tidemark/internal/observe/why"
+	"tidemark/internal/storage/logdir"
 	"tidemark/vfs"
 )
 
@@ -38,6 +39,7 @@ type process struct {
 	controllerTimeout time.Duration // passed to lifecycle.Controllers
 	checkedPeers      []peercheck.Result
 	listenerFindings  []*why.Finding // set by a dry run
+	recoveryPreview   logdir.RecoveryPreview
 
 	stops shutdownPlan
 	ready atomic.Bool // startup has ended and shutdown has not begun

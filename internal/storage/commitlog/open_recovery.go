@@ -17,7 +17,6 @@ func DescribeRecovery(o Options) (steps []string, _ error) {
 	o.FS = vfs.Overlay(o.FS) // a plan that is only a first step has to be applied before the next survey
 	o.Files = nil
 	o.Pages = nil
-	o.Metrics = nil
 	o.Logger = nil
 	o.Changed = nil
 	for {
@@ -27,7 +26,8 @@ func DescribeRecovery(o Options) (steps []string, _ error) {
 		if err != nil {
 			return nil, fmt.Errorf("open log %s: %w", l.name, err)
 		}
-		if steps = append(steps, described...); repeat == nil {
+		steps = append(steps, described...)
+		if repeat == nil {
 			return steps, nil
 		}
 		o.LastRun = *repeat

@@ -64,6 +64,12 @@ func (m *Manager) prepareLoad() ([]foundDir, error) {
 	if err != nil {
 		return nil, err
 	}
+	m.readAllCheckpoints(partitionDirs)
+	return partitionDirs, nil
+}
+
+// readAllCheckpoints takes a directory offline if its checkpoints cannot be read.
+func (m *Manager) readAllCheckpoints(partitionDirs []foundDir) {
 	for _, d := range m.dirs {
 		if m.failed(d) {
 			continue
@@ -76,7 +82,6 @@ func (m *Manager) prepareLoad() ([]foundDir, error) {
 			m.fail(d, fmt.Errorf("read checkpoints of log directory %s: %w", d.path, err))
 		}
 	}
-	return partitionDirs, nil
 }
 
 func (m *Manager) listAll() (partitionDirs []foundDir, err error) {

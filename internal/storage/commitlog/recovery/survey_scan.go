@@ -26,7 +26,7 @@ type derivedState struct {
 }
 
 // maxHeldBytes limits the log whose indexes wait in memory. With the default index interval, they take 20 MiB.
-const maxHeldBytes = 4 << 30
+var maxHeldBytes int64 = 4 << 30
 
 // verify reads every batch of segment i, and derives its indexes and the producer state after it. limit is an offset
 // that no batch may reach, or 0.

@@ -83,9 +83,6 @@ func (t *Tracker) Remove(fsys vfs.FS, dir string) error {
 	return deletedfiles.RemoveDurably(fsys, dir, layout.ManifestFile)
 }
 
-// Markers returns the offsets of the hole markers. The slice must not be modified.
-func (t *Tracker) Markers() []int64 { return t.markers }
-
 // MarkHole durably writes a marker, unless the offset has one.
 func (t *Tracker) MarkHole(fsys vfs.FS, dir string, offset int64, content string) error {
 	if slices.Contains(t.markers, offset) {

@@ -1,0 +1,240 @@
+package recovery
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"tidemark/internal/storage/commitlog/internal/logfiles"
+	"tidemark/internal/storage/integrity/dataloss"
+	"tidemark/internal/storage/segment"
+	"tidemark/record"
+)
+
+// drawn returns the survey of a log in which each character is a batch of one record and 100 bytes:
+//
+//	.  an intact batch                      x  a batch with a flipped bit
+//	t  a torn write, with a zeroed sector   0  preallocated zeros, which have no offset
+//	j  junk that was never a batch          u  an unreadable batch
+//	_  an offset without a batch            |  the start of the next segment
+func drawn(picture string, log Log) *Survey {
+	s := &Survey{Log: log, RecordedEnd: max(log.RecoveryPoint, log.HighWatermark)}
+	var offset int64
+	for part := range strings.SplitSeq(picture, "|") {
+		found := Segment{Base: offset, Next: offset, Verified: true}
+		var pos int64
+		for _, c := range part {
+			if c == '.' {
+				found.addGoodBatch(pos, offset)
+			} else if c != '_' {
+				found.addBadBatch(c, offset, log.Clean)
+			}
+			if c != '_' {
+				pos += 100
+			}
+			if c != '0' && c != 'j' {
+				offset++
+			}
+		}
+		s.Segments = append(s.Segments, found)
+		s.Known.Segments = append(s.Known.Segments, found.Base)
+	}
+	s.Known.Clean, s.Known.RecoveryPoint, s.Known.HighWatermark = log.Clean, log.RecoveryPoint, log.HighWatermark
+	return s
+}
+
+func (s *Segment) addGoodBatch(pos, offset int64) {
+	if s.Tail.Bytes > 0 {
+		s.Corruption = append(s.Corruption, s.tailRange(offset))
+	}
+	s.HasGaps = s.HasGaps || offset > s.Next
+	s.Tail, s.GoodBytes, s.Next = Tail{}, pos+100, offset+1
+}
+
+func (s *Segment) addBadBatch(c rune, offset int64, clean bool) {
+	s.Tail = Tail{Bytes: s.Tail.Bytes + 100, Cause: &record.CorruptError{Reason: "wrong checksum"},
+		Zeros: c == '0', Unreadable: c == 'u'}
+	if c == 't' && !clean {
+		s.Torn = append(s.Torn, s.GoodBytes)
+	}
+	if (c == 't' || c == 'x') && clean {
+		s.Tail.HeadersEnd = offset + 1
+	}
+}
+
+// outcome says where the log ends, and what it keeps that cannot be read.
+func outcome(t *testing.T, s *Survey) string {
+	plan, err := Decide(s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := planner{s, plan}
+	end := plan.End
+	if plan.Truncation != nil {
+		end = *plan.Truncation
+	}
+	parts := []string{fmt.Sprint("ends at ", end)}
+	for i := range p.kept() {
+		for _, c := range p.badRanges(i) {
+			if c.From < end {
+				parts = append(parts, map[bool]string{false: "corrupt ", true: "missing "}[c.IsHole()]+offsets(c.From, c.To))
+			}
+		}
+	}
+	if plan.LostEnd != nil && !plan.LostEnd.IsHole {
+		parts = append(parts, "skips "+offsets(plan.LostEnd.From, plan.End))
+	}
+	if plan.Truncation != nil || slices.ContainsFunc(plan.Tails, func(t TailPlan) bool { return t.Action == Cut }) {
+		parts = append(parts, "cut file")
+	}
+	return strings.Join(parts, ", ")
+}
+
+func crashed(kind Kind, recoveryPoint int64) Log {
+	return Log{Kind: kind, LastRun: LastRun{RecoveryPoint: recoveryPoint, HighWatermark: recoveryPoint}}
+}
+
+func stopped(kind Kind, end int64) Log {
+	return Log{Kind: kind, LastRun: LastRun{Clean: true, RecoveryPoint: end, HighWatermark: end}}
+}
+
+// The rows are those of "What is truncated and what is kept" in doc/guides/durability.md. Each log had the offsets 0 to
+// 5. At the crash, its recovery point and its high watermark were those given.
+func TestWhatIsTruncatedAndWhatIsKept(t *testing.T) {
+	for _, c := range []struct {
+		problem, log                         string
+		recoveryPoint                        int64
+		afterCrash, afterShutdown, asReplica string // the last one after a crash
+	}{
+		{"none", "...|...", 2,
+			"ends at 6", "ends at 6", "ends at 6"},
+		{"a torn write, in any segment", "..t|...", 1,
+			"ends at 2, cut file", "ends at 6, corrupt offset 2", "ends at 2, cut file"},
+		{"any other bad batch followed by valid ones", "...|x..", 1,
+			"ends at 6, corrupt offset 3", "ends at 6, corrupt offset 3", "ends at 3, cut file"},
+		{"the same, below the recovery point", "...|t..", 5,
+			"ends at 6, corrupt offset 3", "ends at 6, corrupt offset 3", "ends at 6, corrupt offset 3"},
+		{"bad batches at the end, below the recovery point", "...|.xx", 6,
+			"ends at 6, corrupt offsets 4 to 5", "ends at 6, corrupt offsets 4 to 5", "ends at 4, cut file"},
+		{"bad batches at the end, above the recovery point", "...|.xx", 4,
+			"ends at 4, cut file", "ends at 6, corrupt offsets 4 to 5", "ends at 4, cut file"},
+		{"records missing at the end", "...|.", 4,
+			"ends at 4", "ends at 6, skips offsets 4 to 5", "ends at 4"},
+		{"records missing before the next segment", "..__|..", 1,
+			"ends at 2, cut file", "ends at 6", "ends at 2, cut file"},
+		{"bytes that were never a batch", "...|...j", 2,
+			"ends at 6, cut file", "ends at 6, cut file", "ends at 6, cut file"},
+		{"preallocated space", "...0|...0", 2,
+			"ends at 6", "ends at 6", "ends at 6"},
+	} {
+		for _, column := range []struct {
+			name string
+			log  Log
+			want string
+		}{
+			{"a single node after a crash", crashed(Standalone, c.recoveryPoint), c.afterCrash},
+			{"the only replica after a crash", crashed(OnlyReplica, c.recoveryPoint), c.afterCrash},
+			{"a single node after a clean shutdown", stopped(Standalone, 6), c.afterShutdown},
+			{"a replica after a crash", crashed(Replica, c.recoveryPoint), c.asReplica},
+		} {
+			if got := outcome(t, drawn(c.log, column.log)); got != column.want {
+				t.Errorf("%s, in %s: the log %s, want: %s", c.problem, column.name, got, column.want)
+			}
+		}
+	}
+}
+
+// Each row adds one fact to a log that would otherwise be truncated at offset 2.
+func TestEvidenceAgainstALossInTheCrash(t *testing.T) {
+	const (
+		torn, flipped, gap = "..t|...", "..x|...", "..__|.."
+		kept, truncated    = "ends at 6, corrupt offset 2", "ends at 2, cut file"
+	)
+	listed := func(s *Survey) { s.Known.Manifest = dataloss.Manifest{Sizes: map[int64]int64{0: 300}} }
+	for _, c := range []struct {
+		fact, log string
+		kind      Kind
+		change    func(*Survey)
+		want      string
+	}{
+		{"the recovery point is unknown", torn, Standalone, func(s *Survey) { s.KeepIntact = true }, kept},
+		{"the recovery point is unknown", torn, Replica, func(s *Survey) { s.KeepIntact = true }, truncated},
+		{"each append was synced before the roll", torn, Standalone, func(s *Survey) { s.AppendsSynced = true }, kept},
+		{"each append was synced before the roll", torn, Replica, func(s *Survey) { s.AppendsSynced = true }, kept},
+		{"a snapshot covers it", torn, Standalone, func(s *Survey) { s.SyncedTo = 3 }, kept},
+		{"it is the metadata log", torn, MetadataLog, func(*Survey) {}, kept},
+		{"the manifest lists the segment", torn, Replica, listed, kept},
+		{"it was committed", flipped, Replica, func(s *Survey) { s.HighWatermark = 6 }, kept},
+		{"it was committed", torn, Replica, func(s *Survey) { s.HighWatermark = 6 }, truncated},
+		{"the cleaner has passed it", gap, Replica, func(s *Survey) { s.FirstDirty = 4 }, "ends at 6"},
+		{"the topic is compacted", gap, Standalone, func(s *Survey) { s.Compacted = true }, "ends at 6"},
+		{"the topic is compacted", gap, Replica, func(s *Survey) { s.Compacted = true }, truncated},
+		{"another segment has gaps", "..__|_.", Standalone, func(*Survey) {}, "ends at 6"},
+		{"it was repaired offline", gap, Standalone, func(s *Survey) { s.Segments[0].Repaired = true }, "ends at 6"},
+		{"its index is left", gap, Standalone, func(s *Survey) { s.Orphans = []int64{2} }, "ends at 6"},
+		{"the files prove another loss", gap, Replica, func(s *Survey) { s.Lost = []int64{2} },
+			"ends at 6, missing offsets 2 to 3"},
+	} {
+		s := drawn(c.log, crashed(c.kind, 1))
+		c.change(s)
+		if got := outcome(t, s); got != c.want {
+			t.Errorf("%s (%s, kind %d): the log %s, want: %s", c.fact, c.log, c.kind, got, c.want)
+		}
+	}
+}
+
+func TestALostEndIsAHoleOnlyWithAProof(t *testing.T) {
+	for _, log := range []Log{stopped(Standalone, 6), crashed(OnlyReplica, 6)} {
+		log.FindHoles = true
+		if got := outcome(t, drawn("...|.", log)); got != "ends at 6, missing offsets 4 to 5" {
+			t.Errorf("%+v: the log %s", log, got)
+		}
+	}
+}
+
+func TestAnUnreadableTailIsTruncatedOnlyByAReplica(t *testing.T) {
+	if _, err := Decide(drawn("..u", crashed(Standalone, 0))); !errors.Is(err, syscall.EIO) {
+		t.Errorf("a single node: %v", err)
+	}
+	if got := outcome(t, drawn("..u", crashed(Replica, 0))); got != "ends at 2, cut file" {
+		t.Errorf("a replica's log %s", got)
+	}
+}
+
+func TestDescribe(t *testing.T) {
+	const first, second = "00000000000000000000.log", "00000000000000000003.log"
+	startsLater := func(s *Survey) { s.StartOffset = 9 }
+	for _, c := range []struct {
+		survey *Survey
+		change func(*Survey)
+		want   []string
+	}{
+		{drawn("...|...0", crashed(Standalone, 1)), func(*Survey) {}, nil},
+		{drawn("x..|.t.j", crashed(Standalone, 1)), func(*Survey) {}, []string{
+			"keep offset 0 in " + first + " as corrupt; consumers stop there",
+			"move the last 100 B of " + second + ", which hold no valid batch, to a cut-* file",
+			"move offsets 4 to 5 to cut-* files, because the write at offset 4 did not reach the disk",
+			"continue the log at offset 4"}},
+		{drawn("___|...", stopped(Replica, 6)), func(s *Survey) { s.Segments[0].Missing, s.Lost = true, []int64{0} },
+			[]string{"create " + first + " as an empty file, because it is missing",
+				"mark offsets 0 to 2 as missing; another replica has to supply them", "continue the log at offset 6"}},
+		{drawn("...", stopped(Standalone, 3)), startsLater, []string{
+			"set " + first + " aside, because it lies outside the log", "continue the log at offset 9"}},
+		{drawn("...", stopped(Replica, 3)), startsLater, []string{
+			"ignore the log start offset 9, which lies beyond the log, and take it from the leader"}},
+		{new(Survey), func(s *Survey) { s.Leftovers = logfiles.Leftovers{Swaps: []string{first + segment.SwapSuffix}} },
+			[]string{"complete an interrupted replacement of segments with " + first + ".swap"}},
+	} {
+		c.change(c.survey)
+		plan, err := Decide(c.survey)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := Describe(c.survey, plan); !slices.Equal(got, c.want) {
+			t.Errorf("got %q\nwant %q", got, c.want)
+		}
+	}
+}
