@@ -4,7 +4,7 @@
 // changes no file there:
 //
 //	go run ./test/mutate
-//	go run ./test/mutate -only commitlog/leftovers.go -run PowerLoss
+//	go run ./test/mutate -only logfiles/leftovers.go -run PowerLoss
 //
 // All mutants are compiled into the same test binaries, where an environment variable activates one at a time. Each
 // test first runs without any, to find the mutants that it reaches. Each mutant then meets only those tests, the

@@ -14,13 +14,13 @@ import (
 // ignores an incomplete last batch, because a fetch may end anywhere. A rejection is an *AppendError with
 // ErrCorruptMessage, ErrOffsetsOutOfOrder or ErrUnexpectedOffset. For I/O errors, see [ErrFailed].
 func (l *Log) AppendAsFollower(batches []byte) (AppendInfo, error) {
-	return l.AppendFetched(batches, math.MaxInt32)
+	return l.appendFetched(batches, math.MaxInt32)
 }
 
-// AppendFetched is like AppendAsFollower, but for batches fetched in the given leader epoch. It stops before the first
+// appendFetched is like AppendAsFollower, but for batches fetched in the given leader epoch. It stops before the first
 // batch with a higher epoch, because the sender had lost its leadership by then and may have copied records from
 // another leader.
-func (l *Log) AppendFetched(batches []byte, epoch int32) (AppendInfo, error) {
+func (l *Log) appendFetched(batches []byte, epoch int32) (AppendInfo, error) {
 	w, err := l.checkFetched(batches, epoch)
 	if err != nil || len(w.bytes) == 0 {
 		return l.failedInfo(), err

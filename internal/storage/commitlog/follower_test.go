@@ -50,17 +50,17 @@ func TestFollowerLeavesOutLaterEpochs(t *testing.T) {
 	for i, epoch := range []int32{3, 3, 4, 3} {
 		answer = append(answer, fetched(int64(i), t0, epoch)...)
 	}
-	info, err := w.log.AppendFetched(answer, 3)
+	info, err := w.log.appendFetched(answer, 3)
 	if err != nil || info.LastOffset != 1 || w.log.EndOffset() != 2 {
 		t.Errorf("fetched in epoch 3: %+v, %v", info, err)
 	}
 	if epoch, _ := w.log.LatestEpoch(); epoch != 3 {
 		t.Errorf("the log knows of epoch %d", epoch)
 	}
-	if info, err := w.log.AppendFetched(fetched(2, t0, 4), 3); err != nil || info.LastOffset != -1 {
+	if info, err := w.log.appendFetched(fetched(2, t0, 4), 3); err != nil || info.LastOffset != -1 {
 		t.Errorf("nothing but a later epoch: %+v, %v", info, err)
 	}
-	if info, err := w.log.AppendFetched(fetched(2, t0, -1), 3); err != nil || info.LastOffset != 2 {
+	if info, err := w.log.appendFetched(fetched(2, t0, -1), 3); err != nil || info.LastOffset != 2 {
 		t.Errorf("no epoch: %+v, %v", info, err)
 	}
 	must.Succeed(t, w.log.Abandon())

@@ -158,7 +158,7 @@ func TestReplicaFetchesMissingSegmentsAgain(t *testing.T) {
 			t.Errorf("the accepted gap at %d is reported again", first)
 		}
 
-		must.Succeed(t, r.opened().log.TruncateAtHole())
+		must.Succeed(t, r.opened().log.truncateAtHole())
 		r.wantState(newReplica(t, first).state())
 		if first < 12 && files(t, r.mem, testDir)[segment.CutName(12, 0)] == "" {
 			t.Errorf("the records after the gap at %d were not kept", first)

@@ -120,7 +120,7 @@ func TestHighWatermarkBeginsAtTheLogStart(t *testing.T) {
 func TestTruncateAtAMissingSegmentCountsAsATruncation(t *testing.T) {
 	r := stoppedReplica(t)
 	r.remove(layout.Log, 4)
-	must.Succeed(t, r.opened().log.TruncateAtHole())
+	must.Succeed(t, r.opened().log.truncateAtHole())
 	if to, _ := r.log.TruncatedTo(); to != 4 {
 		t.Errorf("truncated to %d, want 4", to)
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // Replicate stores the batches fetched from a leader in the given epoch, and adopts the leader's log start offset. It
-// returns the same errors as [Log.AppendFetched], but accepts any batch that a leader's log can contain. After an
+// returns the same errors as appendFetched, but accepts any batch that a leader's log can contain. After an
 // error, some of the batches may have been appended. Calls must not overlap with each other or with a truncation.
 func (l *Log) Replicate(batches []byte, epoch int32, leaderStart int64) error {
 	batches = selfheal.ClipFirstPlaceholder(batches, l.EndOffset())

@@ -63,7 +63,7 @@ func (l *Log) prepareHoles(leaderStart int64) error {
 	}
 	if first := l.view.Load().segments[0]; first.HasHoles() && l.StartOffset() < first.BaseOffset() {
 		if _, ok := l.readSnapshot(first.BaseOffset()); !ok { // only remote storage knows the open transactions
-			return l.TruncateAtHole()
+			return l.truncateAtHole()
 		}
 	}
 	return l.ConfirmGaps(l.StartOffset())
@@ -116,5 +116,5 @@ func (l *Log) TruncateDiverged(offset int64) (startOver bool, err error) {
 	if hole, found := l.firstHole(); found && offset > hole.To {
 		return true, l.TruncateReplica(offset, true)
 	}
-	return false, l.TruncateAtHole()
+	return false, l.truncateAtHole()
 }

@@ -246,7 +246,7 @@ func TestHoleInATieredLog(t *testing.T) {
 		w.replicated = true
 		must.Succeed(t, w.mem.Remove(testDir+"/"+layout.FileName(6, layout.Log)))
 	})
-	must.Succeed(t, w.log.TruncateAtHole())
+	must.Succeed(t, w.log.truncateAtHole())
 	w.wantOffsets(0, 3, 6)
 	must.Succeed(t, w.checkLog(w.log, 0))
 }

@@ -42,7 +42,7 @@ func BenchmarkFirstUse(b *testing.B) {
 	for name, use := range map[string]func(s *Segment) error{
 		"Ends":      func(s *Segment) error { return s.ensureEnds() },
 		"Headers":   func(s *Segment) error { return s.ensureUsable() },
-		"Checksums": func(s *Segment) error { _, err := s.Verify(0, size, size); return err },
+		"Checksums": func(s *Segment) error { _, err := s.verify(0, size, size); return err },
 		"Rebuild":   func(s *Segment) error { return s.rebuild(s.files(), "a benchmark") },
 		"Seal": func(s *Segment) error {
 			s.env.Seal = func(int64) (Seal, bool) { return seal, true }

@@ -62,7 +62,7 @@ func TestBatchThatReachesTheNextSegmentIsNotServed(t *testing.T) {
 func TestRebuildWithALoweredIndexSize(t *testing.T) {
 	s := unsealed(t, 20)
 	s.cfg.MaxIndexBytes = 24
-	s.RequireRebuild()
+	(Recovering{s}).RequireRebuild()
 	for i := range int64(20) {
 		wantFound(t, s, 1000+i, 100+2*i)
 	}

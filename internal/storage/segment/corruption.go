@@ -87,7 +87,7 @@ func (s *Segment) lostError(offset int64) error {
 // recordCorruption adds corruption to the list. If it is new, it is also counted and logged. Recovery gets here too,
 // before the log decides whether the range is a torn write at which it must be truncated.
 func (s *Segment) recordCorruption(c Corruption) {
-	if s.Unreadable(c.Pos, c.End) {
+	if s.unreadable(c.Pos, c.End) {
 		c.Err = &record.CorruptError{File: c.Err.File, Pos: c.Pos, Offset: c.From, Reason: reasonUnreadable}
 	}
 	added := false

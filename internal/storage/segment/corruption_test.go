@@ -60,7 +60,7 @@ func TestVerifyFindsFlippedBits(t *testing.T) {
 	for _, c := range []struct{ pos, upTo, want int64 }{
 		{0, 700, 700}, {1000, 2600, 2000}, {2200, 3000, 3000}, {0, 8000, 2000}, {2200, 8000, 8000},
 	} {
-		got, err := s.Verify(c.pos, c.upTo, 8000)
+		got, err := s.verify(c.pos, c.upTo, 8000)
 		if err != nil || got != c.want {
 			t.Errorf("from %d up to %d: %d, %v, want %d", c.pos, c.upTo, got, err, c.want)
 		}

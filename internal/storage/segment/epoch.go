@@ -30,7 +30,7 @@ func (s *Segment) EpochProblem(h record.Header, pos, end int64) string {
 	if err != nil || hasAfter && !s.matchesEpochCache(&after) && h.LeaderEpoch <= after.LeaderEpoch {
 		return ""
 	}
-	before, hasBefore := s.HeaderBefore(h.BaseOffset, pos)
+	before, hasBefore := s.headerBefore(h.BaseOffset, pos)
 	if hasBefore && !s.matchesEpochCache(&before) && before.LeaderEpoch <= h.LeaderEpoch {
 		return ""
 	}
@@ -52,8 +52,8 @@ func (s *Segment) matchesEpochCache(h *record.Header) bool {
 	return want < 0 || want == h.LeaderEpoch || s.Deleted() || s.isReplaced()
 }
 
-// HeaderBefore returns the header of the batch before the one with the given base offset and position.
-func (s *Segment) HeaderBefore(offset, pos int64) (record.Header, bool) {
+// headerBefore returns the header of the batch before the one with the given base offset and position.
+func (s *Segment) headerBefore(offset, pos int64) (record.Header, bool) {
 	sc, err := s.trySeek(offset-1, pos, scanOptions{skipCorruption: true})
 	if err != nil {
 		return record.Header{}, false

@@ -53,7 +53,7 @@ func changes(t *testing.T) map[string]change {
 		"truncate": {d, false, inPlace(check, func(s *Segment) error { return keepWriter(s.Truncate(106, 600)) })},
 		"replace":  {d, true, func(s *Segment) (*Segment, error) { return segmentOf(s.Replace(600).Truncate(106, 600)) }},
 		"cut": {d.with(t, layout.Log, addZeros(9)), false,
-			inPlace(func(s *Segment) error { return s.TruncateTail(sizeOf(t, d.open())) })},
+			inPlace(func(s *Segment) error { return s.truncateTail(sizeOf(t, d.open())) })},
 		"recover": {d.with(t, layout.Log, shorten(1000)), false, inPlace(func(s *Segment) error {
 			_, err := s.Recover(true, 0, func(h record.Header, _ func() ([]byte, error)) error {
 				if h.IsControl() {
@@ -69,8 +69,8 @@ func changes(t *testing.T) map[string]change {
 		"recheck":                   {d.with(t, layout.OffsetIndex, flip(15)), false, inPlace(recheck)},
 		"rename":                    {d, false, inPlace(func(s *Segment) error { return s.Rename(SwapSuffix) })},
 		"delete":                    {d, false, inPlace((*Segment).Delete)},
-		"set aside":                 {d, false, inPlace(func(s *Segment) error { return s.SetAside("aside") })},
-		"copy a part":               {d, false, inPlace(func(s *Segment) error { return s.CopyPart(Part{102, 200, 400}) })},
+		"set aside":                 {d, false, inPlace(func(s *Segment) error { return (Recovering{s}).SetAside("aside") })},
+		"copy a part":               {d, false, inPlace(func(s *Segment) error { return (Recovering{s}).CopyPart(Part{102, 200, 400}) })},
 		"keep": {d, false, inPlace(func(s *Segment) error {
 			_, err := SaveCutFile(s.env.Files.FS(), s.Log(), "/d/cut", 0, 300)
 			return err
@@ -139,12 +139,12 @@ var queries = map[string]func(s *Segment, size int64) (string, error){
 	"cut position": func(s *Segment, size int64) (string, error) { return one(s.TruncationPosition(117, size)) },
 	"aborts":       func(s *Segment, _ int64) (string, error) { return two(s.CollectAborted(0, math.MaxInt64)) },
 	"quick end":    func(s *Segment, size int64) (string, error) { return two(s.QuickEnd(size)) },
-	"prove":        func(s *Segment, size int64) (string, error) { return one(s.Verify(0, size, size)) },
-	"parts":        func(s *Segment, _ int64) (string, error) { return one(s.Parts()) },
+	"prove":        func(s *Segment, size int64) (string, error) { return one(s.verify(0, size, size)) },
+	"parts":        func(s *Segment, _ int64) (string, error) { return one((Recovering{s}).Parts()) },
 	"first batch":  func(s *Segment, _ int64) (string, error) { return one(s.FirstBatchTimestamp()) },
 	"upper bound":  func(s *Segment, _ int64) (string, error) { return two(s.UpperBound(600)) },
 	"end": func(s *Segment, size int64) (string, error) {
-		next, pos, corruption, err := s.End(size)
+		next, pos, corruption, err := s.findEnd(size)
 		return fmt.Sprint(next, pos, corruption), err
 	},
 	"next offset": func(s *Segment, _ int64) (string, error) {
@@ -213,7 +213,7 @@ func TestCorruptIndexChangesNoResult(t *testing.T) {
 		if active {
 			must.Succeed(t, keepWriter(s.Activate(140)))
 		}
-		all = fmt.Sprintln(s.LargestTimestamp()) + fmt.Sprintln(s.End(size))
+		all = fmt.Sprintln(s.LargestTimestamp()) + fmt.Sprintln(s.findEnd(size))
 		for i := range int64(21) {
 			all += fmt.Sprintln(s.OffsetForTime(1000+i, 0, size, nil)) + fmt.Sprintln(s.Find(100+2*i, size))
 		}

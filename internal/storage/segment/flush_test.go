@@ -123,6 +123,6 @@ func TestCopiesAreDurableWithoutAFlush(t *testing.T) {
 	must.Succeed(t, vfs.ReplaceFile(d.Mem, "/d/unsynced", []byte(log[:200]))) // as an interrupted attempt leaves it
 	must.Value(SaveCutFile(d.Mem, s.Log(), "/d/unsynced", 0, 200))
 	wantKept("unsynced", log[:200])
-	must.Succeed(t, errors.Join(s.CopyPart(Part{Base: 102, Pos: 200, End: 400}), d.SyncDir("/d")))
+	must.Succeed(t, errors.Join((Recovering{s}).CopyPart(Part{Base: 102, Pos: 200, End: 400}), d.SyncDir("/d")))
 	wantKept(layout.FileName(102, layout.Log+CleanedSuffix), log[200:400])
 }

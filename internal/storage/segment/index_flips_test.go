@@ -88,7 +88,7 @@ func useRandomly(t *testing.T, s *Segment, seed uint64, withBounds bool) string 
 			}
 		}),
 		func() { note(s.MaxTimestamp(sizeOf(t, s))) },
-		func() { note(s.End(sizeOf(t, s))) },
+		func() { note(s.findEnd(sizeOf(t, s))) },
 		func() { note(queries["batches"](s, sizeOf(t, s))) },
 		func() { truncate(s.Truncate) },
 		func() {

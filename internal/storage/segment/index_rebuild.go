@@ -158,7 +158,7 @@ func (s *Segment) scanForRebuild(end logEnd, fn func(*scanner) error) error {
 	bad.From, _ = sc.NextOffset()
 	bad.To = min(end.next, cmp.Or(s.limit.Load(), batchlog.NoLimit))
 	lacksOffsets := end.next == batchlog.NoLimit && bad.From < bad.To
-	if bad.Err != nil && bad.To != batchlog.NoLimit && (lacksOffsets || s.Unreadable(bad.Pos, bad.End)) {
+	if bad.Err != nil && bad.To != batchlog.NoLimit && (lacksOffsets || s.unreadable(bad.Pos, bad.End)) {
 		s.recordCorruption(bad)
 	}
 	return sc.ioErr()

@@ -27,8 +27,8 @@ type indexSet struct {
 	level       trustLevel // of the offset and time index
 	txnLevel    trustLevel // of the transaction index
 	seal        sealState
-	mustRebuild bool // see [Segment.RequireRebuild]
-	txnsInDoubt bool // a read-only segment has left the rebuild of its transaction index to [Segment.MakeWritable]
+	mustRebuild bool // see [Recovering.RequireRebuild]
+	txnsInDoubt bool // a read-only segment has left the rebuild of its transaction index to [Recovering.MakeWritable]
 	// largest is the largest timestamp of an inactive segment, or nil until a check or the [Metadata] provides it.
 	largest  *index.TimeEntry
 	estimate *int64 // see [Segment.EstimateLargest]; applies only while largest is nil

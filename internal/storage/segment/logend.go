@@ -9,12 +9,12 @@ import (
 	"tidemark/record"
 )
 
-// End finds the end of the log before the position end, by a scan from the last index entry. It returns the offset and
+// findEnd finds the end of the log before the position end, by a scan from the last index entry. It returns the offset and
 // the position after the last good batch, or after known corruption that follows that batch. If the remaining bytes are
 // not a good batch, corruption is the *record.CorruptError that says why.
 //
-// End verifies the checksum of the last batch, because the log end offset comes from its header.
-func (s *Segment) End(end int64) (next, pos int64, corruption, err error) {
+// It verifies the checksum of the last batch, because the log end offset comes from its header.
+func (s *Segment) findEnd(end int64) (next, pos int64, corruption, err error) {
 	if err := s.ensureEnds(); err != nil {
 		return 0, 0, nil, err
 	}
@@ -25,7 +25,7 @@ func (s *Segment) End(end int64) (next, pos int64, corruption, err error) {
 	return next, pos, corruption, err
 }
 
-// QuickEnd is like End, for a reader that may never need the segment again. It skips the check of the time index, which
+// QuickEnd is like [Recovering.End], for a reader that may never need the segment again. It skips the check of the time index, which
 // may have to read every batch header.
 func (s *Segment) QuickEnd(end int64) (next, pos int64, err error) { return s.backend.quickEnd(end) }
 
@@ -35,7 +35,7 @@ func (s localSegment) quickEnd(end int64) (next, pos int64, err error) {
 			return next, pos, err
 		}
 	}
-	next, pos, _, err = s.End(end)
+	next, pos, _, err = s.findEnd(end)
 	return next, pos, err
 }
 

@@ -28,7 +28,7 @@ func TestLookupsAgainstLinearSearch(t *testing.T) {
 		if rapid.Bool().Draw(rt, "restart") {
 			s = restart(t, s)
 			if rapid.Bool().Draw(rt, "rebuild") {
-				s.RequireRebuild()
+				(Recovering{s}).RequireRebuild()
 			}
 		}
 		visible := rapid.Int64Range(0, n).Draw(rt, "visible batches")

@@ -24,14 +24,14 @@ type BatchFunc func(h record.Header, load func() ([]byte, error)) error
 // Recover reads every batch after an unclean shutdown, and rebuilds the offset and time index. It empties the
 // transaction index, which fn must fill again. limit is the base offset of the next segment, or 0 if there is none.
 // The segment must have no readers yet, so the indexes are rewritten in place, which also works on a full disk.
-// A segment from [OpenReadOnly] builds them in memory instead, and leaves all three to [Segment.StoreRecovered].
+// A segment from [OpenReadOnly] builds them in memory instead, and leaves all three to [Recovering.StoreRecovered].
 //
 // If strict is true, Recover verifies checksums and gaps, and skips corruption that is followed by good batches.
 // Otherwise it stops at the first bad header. If fn returns a *record.CorruptError, the batch counts as corrupt. Any
 // other error ends the recovery.
 //
 // Recover does not change the log, because the handling of a bad tail depends on the later segments. The caller chooses
-// between [Segment.TruncateTail] and [Segment.KeepTail].
+// between [Recovering.TruncateTail] and [Recovering.KeepTail].
 func (s *Segment) Recover(strict bool, limit int64, fn BatchFunc) (RecoveryResult, error) {
 	return s.recoverWith(strict, limit, nil, fn)
 }
@@ -124,11 +124,11 @@ func (s *Segment) recoverBatch(sc *scanner, r *RecoveryResult, b *indexBuilder, 
 }
 
 // KeepTail records the bytes after the last good batch as corruption instead of truncating them.
-func (s *Segment) KeepTail(tail Corruption) { s.recordCorruption(tail) }
+func (s Recovering) KeepTail(tail Corruption) { s.recordCorruption(tail) }
 
-// TruncateTail shortens the log to size bytes, which must be the end of a batch. The indexes must have no entries past
+// truncateTail shortens the log to size bytes, which must be the end of a batch. The indexes must have no entries past
 // that point.
-func (s *Segment) TruncateTail(size int64) error {
+func (s *Segment) truncateTail(size int64) error {
 	defer s.nextGeneration()
 	s.summary.beginChange(s, size)
 	s.KeyIndexFile().remove()

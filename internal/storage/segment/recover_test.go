@@ -34,7 +34,7 @@ func TestRecoverTruncatesABadTail(t *testing.T) {
 			if r.NextOffset != 100+2*c.good || r.SizeBytes+r.TailBytes != sizeOf(t, s) || r.Corruption == nil || s.Corrupt() {
 				t.Errorf("%+v, damage %v", r, s.Corruption())
 			}
-			must.Succeed(t, s.TruncateTail(r.SizeBytes))
+			must.Succeed(t, s.truncateTail(r.SizeBytes))
 			wantTrust(t, s, compared, 0)
 			wantSameFiles(t, s, written(t, c.good))
 		})
@@ -45,7 +45,7 @@ func TestEndStopsAtABadTail(t *testing.T) {
 	for name, c := range badTails {
 		s := unsealed(t, 21)
 		corrupt(t, s, layout.Log, c.fault)
-		next, pos, corruption, err := s.End(sizeOf(t, s))
+		next, pos, corruption, err := s.findEnd(sizeOf(t, s))
 		if next != 100+2*c.good || pos != 200*c.good || corruption == nil || err != nil {
 			t.Errorf("%s: offset %d, position %d, %v, %v", name, next, pos, corruption, err)
 		}
@@ -66,7 +66,7 @@ func TestRecoverKeepsInnerCorruption(t *testing.T) {
 		return nil
 	})
 	must.Succeed(t, err)
-	s.KeepTail(Corruption{Pos: r.SizeBytes, End: r.SizeBytes + r.TailBytes, From: r.NextOffset, To: 140,
+	(Recovering{s}).KeepTail(Corruption{Pos: r.SizeBytes, End: r.SizeBytes + r.TailBytes, From: r.NextOffset, To: 140,
 		Err: batchlog.AsCorruption(r.Corruption)})
 	var lost []int64
 	for _, d := range s.Corruption() {

@@ -44,7 +44,7 @@ func (s *RemoteSegment) read(first Location, upTo, end, _ int64) (VerifiedRange,
 	firstEnd := first.Pos + first.SizeBytes
 	out := VerifiedRange{End: pos}
 	if first.SizeBytes > trustedLengthBytes {
-		if good, err := s.Verify(pos, pos+1, end); err != nil || good == pos {
+		if good, err := s.verify(pos, pos+1, end); err != nil || good == pos {
 			return out, err
 		}
 	}
@@ -66,7 +66,7 @@ func (s *RemoteSegment) read(first Location, upTo, end, _ int64) (VerifiedRange,
 		return out, err
 	}
 	// The first batch is corrupt or extends past upTo. A prefix of it may be served only if the whole batch is intact.
-	if good, err := s.Verify(pos, pos+1, end); err != nil || good == pos {
+	if good, err := s.verify(pos, pos+1, end); err != nil || good == pos {
 		return out, err
 	}
 	upTo = min(upTo, firstEnd)

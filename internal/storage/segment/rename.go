@@ -126,7 +126,7 @@ func (s *Segment) Discard() {
 
 // SetAside takes the segment out of the log without destroying records: it gives the .log file another name in the same
 // directory and removes the indexes. The caller must be the segment's only user.
-func (s *Segment) SetAside(name string) error {
+func (s Recovering) SetAside(name string) error {
 	s.disownFiles()
 	s.mu.Lock()
 	defer s.mu.Unlock()

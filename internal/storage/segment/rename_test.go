@@ -70,7 +70,7 @@ func TestRemovedSegmentLeavesNoSummary(t *testing.T) {
 	for name, remove := range map[string]func(*Segment) error{
 		"delete":    (*Segment).Delete,
 		"discard":   func(s *Segment) error { s.Discard(); return nil },
-		"set aside": func(s *Segment) error { return s.SetAside("aside") },
+		"set aside": func(s *Segment) error { return (Recovering{s}).SetAside("aside") },
 	} {
 		d := storedSegment(t, 4000)
 		s := d.open()

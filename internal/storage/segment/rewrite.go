@@ -10,7 +10,7 @@ import (
 
 // RecoverUnsynced is a strict [Segment.Recover] that also rewrites the batches from an offset on, so that the next
 // flush makes them durable even if an earlier one has failed; see [vfs.Rewriter].
-func (s *Segment) RecoverUnsynced(offset, limit int64, fn BatchFunc) (r RecoveryResult, err error) {
+func (s Recovering) RecoverUnsynced(offset, limit int64, fn BatchFunc) (r RecoveryResult, err error) {
 	file := s.files().log
 	log, err := file.Acquire()
 	if err != nil {

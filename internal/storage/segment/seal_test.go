@@ -14,7 +14,7 @@ import (
 func TestSealNeedsAFullCheck(t *testing.T) {
 	onlyCompared, onlyVerified := unsealed(t, 5), unsealed(t, 5)
 	wantFound(t, onlyCompared, 1000, 100)
-	_, err := onlyVerified.Verify(0, 1000, sizeOf(t, onlyVerified))
+	_, err := onlyVerified.verify(0, 1000, sizeOf(t, onlyVerified))
 	must.Succeed(t, err)
 	for i, s := range []*Segment{written(t, 5), onlyCompared, onlyVerified} {
 		if _, ok, err := s.Seal(); ok || err != nil {

@@ -17,7 +17,7 @@ type Part struct {
 // HasOverflow reports whether the segment has offsets that are too far from its base offset for an index entry. Old
 // Kafka brokers wrote such segments when they compacted or copied topics with large gaps. next is the base offset of
 // the next segment, or 0 if there is none.
-func (s *Segment) HasOverflow(next int64) (bool, error) {
+func (s Recovering) HasOverflow(next int64) (bool, error) {
 	if next > 0 && s.CanHold(next-1) {
 		return false, nil
 	}
@@ -25,7 +25,7 @@ func (s *Segment) HasOverflow(next int64) (bool, error) {
 	if err != nil || size == 0 {
 		return false, err
 	}
-	end, _, _, err := s.End(size)
+	end, _, _, err := s.findEnd(size)
 	return end > s.base && !s.CanHold(end-1), err
 }
 
@@ -33,7 +33,7 @@ func (s *Segment) HasOverflow(next int64) (bool, error) {
 // parts replace every segment up to the last offset in their headers, so a corrupt offset would delete later segments.
 //
 // As in Kafka, a part is named after its first record, even if the segment was named after an earlier offset.
-func (s *Segment) Parts() ([]Part, error) {
+func (s Recovering) Parts() ([]Part, error) {
 	size, err := s.Size()
 	if err != nil {
 		return nil, err
@@ -60,7 +60,7 @@ func (s *Segment) Parts() ([]Part, error) {
 }
 
 // CopyPart copies a part into a .log.cleaned file, syncs it, and gives it the modification time of the segment.
-func (s *Segment) CopyPart(p Part) error {
+func (s Recovering) CopyPart(p Part) error {
 	fsys := s.env.Files.FS()
 	name := s.env.join(layout.FileName(p.Base, layout.Log) + CleanedSuffix)
 	modified, err := s.LastModified()

@@ -18,16 +18,16 @@ func TestWideSegmentIsServedAndSplitOnlyIfIntact(t *testing.T) {
 		s = reopen(s)
 		wantFound(t, s, int64(i), offset)
 		for _, next := range []int64{0, offset + 1} {
-			if wide, err := s.HasOverflow(next); wide != (offset > last) || err != nil {
+			if wide, err := (Recovering{s}).HasOverflow(next); wide != (offset > last) || err != nil {
 				t.Errorf("up to offset %d: wide %v, %v", offset, wide, err)
 			}
 		}
 	}
-	if got, err := s.Parts(); !slices.Equal(got, []Part{{100, 0, 1200}, {last + 1, 1200, 2400}}) {
+	if got, err := (Recovering{s}).Parts(); !slices.Equal(got, []Part{{100, 0, 1200}, {last + 1, 1200, 2400}}) {
 		t.Errorf("parts %v, %v", got, err)
 	}
 	corrupt(t, s, layout.Log, flip(2300))
-	if got, err := s.Parts(); got != nil || err != nil {
+	if got, err := (Recovering{s}).Parts(); got != nil || err != nil {
 		t.Errorf("parts of a corrupt segment: %v, %v", got, err)
 	}
 }

@@ -54,7 +54,7 @@ func (s *Segment) Truncate(offset, pos int64) (*Writer, error) {
 	if err := cmp.Or(err, txnErr); err != nil {
 		return nil, fmt.Errorf("truncate segment %020d: %w", s.base, err)
 	}
-	if err := s.TruncateTail(pos); err != nil {
+	if err := s.truncateTail(pos); err != nil {
 		return nil, err
 	}
 	s.limit.Store(0)

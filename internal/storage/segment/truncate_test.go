@@ -160,7 +160,7 @@ func TestTruncationKeepsOnlyTheCorruptionBeforeIt(t *testing.T) {
 			add(t, s, nth(t, i))
 		}
 		wantFound(t, s, 1006, 112)
-		if good, err := s.Verify(0, 2000, 2000); good != 400 || err != nil || len(s.Corruption()) != 1 {
+		if good, err := s.verify(0, 2000, 2000); good != 400 || err != nil || len(s.Corruption()) != 1 {
 			t.Errorf("good up to %d, %v, damage %v; want only that at 400", good, err, s.Corruption())
 		}
 		if roll, err := writerOf(s).ShouldRoll(RollParams{LastOffset: 120, SegmentBytes: 1 << 20}); !roll || err != nil {
@@ -177,11 +177,11 @@ func TestUnreadBatchesAreStillVerifiedAfterATruncation(t *testing.T) {
 			corrupt(t, s, layout.Log, flip(int(bad)*200+150))
 			for _, i := range []int64{3, 0, 2, 1, 5} {
 				if i != bad {
-					_, err := s.Verify(200*i, 200*i+200, 1200)
+					_, err := s.verify(200*i, 200*i+200, 1200)
 					must.Succeed(t, err)
 				}
 			}
-			if good, err := truncate(s, 108).Verify(0, 800, 800); good != 200*bad || err != nil {
+			if good, err := truncate(s, 108).verify(0, 800, 800); good != 200*bad || err != nil {
 				t.Errorf("good up to %d, %v, want %d", good, err, 200*bad)
 			}
 		}

@@ -71,7 +71,7 @@ var entrySize = map[string]int{layout.OffsetIndex: index.OffsetEntrySize, layout
 
 func TestTrustFromASeal(t *testing.T) {
 	s := sealed(t, written(t, 20))
-	s.RequireRebuild() // the seal overrides it
+	(Recovering{s}).RequireRebuild() // the seal overrides it
 	wantLargest(t, s, 1019)
 	wantTrust(t, s, compared, 0)
 	if !s.Sealed() || !s.Verified() {
@@ -90,7 +90,7 @@ func TestTrustFromASeal(t *testing.T) {
 
 func TestRequireRebuild(t *testing.T) {
 	s := unsealed(t, 20)
-	s.RequireRebuild()
+	(Recovering{s}).RequireRebuild()
 	wantLargest(t, s, 1019)
 	wantTrust(t, s, compared, 1)
 }

@@ -87,8 +87,8 @@ func (s *Segment) noteUnreadable(from, to int64) {
 	})
 }
 
-// Unreadable reports whether the disk may have failed to read some of the bytes [from, to).
-func (s *Segment) Unreadable(from, to int64) bool {
+// unreadable reports whether the disk may have failed to read some of the bytes [from, to).
+func (s *Segment) unreadable(from, to int64) bool {
 	u := &s.content.load().unreadable
 	return from < u.to && u.from < to
 }

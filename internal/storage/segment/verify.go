@@ -2,9 +2,9 @@ package segment
 
 import "tidemark/internal/storage/format/batchlog"
 
-// Verify checks the batches that begin in [pos, upTo), and records any corruption. It returns upTo, or the start of the
+// verify checks the batches that begin in [pos, upTo), and records any corruption. It returns upTo, or the start of the
 // first corruption. A batch must begin at pos, and no batch may reach past end.
-func (s *Segment) Verify(pos, upTo, end int64) (int64, error) {
+func (s *Segment) verify(pos, upTo, end int64) (int64, error) {
 	sc := s.scan(pos, end, scanOptions{checksums: true, gaps: true, skipCorruption: true})
 	defer sc.close()
 	sc.readTo(upTo)

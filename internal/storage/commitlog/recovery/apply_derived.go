@@ -18,7 +18,8 @@ func (a *applier) storeDerived() error {
 	if err := a.storeSnapshots(); err != nil {
 		return err
 	}
-	for i, s := range a.segments {
+	for i := range a.segments {
+		s := a.at(i)
 		var err error
 		if a.survey.Segments[i].Verified {
 			if err = s.StoreRecovered(); err == nil {

@@ -34,7 +34,7 @@ func (a *applier) endSegments() error {
 }
 
 func (a *applier) applyTail(tail TailPlan) error {
-	s := a.segments[tail.Index]
+	s := a.at(tail.Index)
 	found := &a.survey.Segments[tail.Index]
 	switch tail.Action {
 	case KeepCorrupt:
@@ -62,8 +62,8 @@ func (a *applier) setAsideFrom(i int) error {
 	if i == len(a.segments) {
 		return nil
 	}
-	for _, s := range a.segments[i:] {
-		if err := a.setAside(s); err != nil {
+	for j := i; j < len(a.segments); j++ {
+		if err := a.setAside(a.at(j)); err != nil {
 			return err
 		}
 	}
@@ -80,7 +80,7 @@ func (a *applier) setAsideFrom(i int) error {
 
 // setAside renames the .log file to cut-*, and removes the indexes and the snapshot. A .log file that is empty or all
 // zeros is removed too.
-func (a *applier) setAside(s *segment.Segment) error {
+func (a *applier) setAside(s segment.Recovering) error {
 	dir := a.o.Dir
 	size, err := s.Size()
 	if err != nil {

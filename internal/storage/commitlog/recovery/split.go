@@ -15,7 +15,7 @@ import (
 //
 // The resulting files match those of Kafka's LocalLog.splitOverflowedSegment.
 func (r *Recovery) split(base int64) (bases []int64, err error) {
-	s := r.segments[r.floor(base)]
+	s := r.at(r.floor(base))
 	parts, err := s.Parts()
 	if err != nil || len(parts) == 0 || len(parts) == 1 && parts[0].Base == base {
 		return nil, err
@@ -41,6 +41,13 @@ func (r *Recovery) split(base int64) (bases []int64, err error) {
 	r.Release()
 	if err := r.swapIn(parts); err != nil || bases[0] == base {
 		return bases, err
+	}
+	// After a crash, an epoch that begins before the first segment would look like a loss.
+	if base == r.survey.Segments[0].Base && (r.o.FindHoles || r.o.Kind.InCluster()) {
+		r.epochs.TruncateFromStart(r.survey.logStart(bases[0]))
+		if err := r.epochs.Flush(); err != nil {
+			return nil, err
+		}
 	}
 	return bases, deletedfiles.RemoveDurably(r.o.Dir.FS, r.o.Dir.Path, layout.FileName(base, layout.Log))
 }

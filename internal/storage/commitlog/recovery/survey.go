@@ -155,6 +155,9 @@ func (s *Survey) logStart(firstBase int64) int64 {
 // attach publishes the segments, which must not be released meanwhile.
 func (r *Recovery) attach() { r.o.Host.Attach(r.segments, r.epochs.LeaderEpochs) }
 
+// at returns segment i.
+func (r *Recovery) at(i int) segment.Recovering { return segment.Recovering{Segment: r.segments[i]} }
+
 // floor returns the index of the segment that holds an offset, or else of the first one.
 func (r *Recovery) floor(offset int64) int { return max(logview.Floor(r.segments, offset), 0) }
 

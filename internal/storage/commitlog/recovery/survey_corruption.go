@@ -28,7 +28,7 @@ func (r *Recovery) surveyCorruption() error {
 			err = findGaps(found, r.segments[i], found.Verified || isLast)
 		}
 		if err == nil && found.Tail.Bytes > 0 {
-			err = r.describeTail(found, r.segments[i])
+			err = r.describeTail(found, r.at(i))
 		}
 		if err == nil {
 			err = r.describeCorruption(found, r.segments[i], isLast)
@@ -66,7 +66,7 @@ func findGaps(found *Segment, s *segment.Segment, endKnown bool) (err error) {
 	return nil
 }
 
-func (r *Recovery) describeTail(found *Segment, s *segment.Segment) (err error) {
+func (r *Recovery) describeTail(found *Segment, s segment.Recovering) (err error) {
 	if !found.Verified {
 		return nil
 	}
@@ -74,7 +74,7 @@ func (r *Recovery) describeTail(found *Segment, s *segment.Segment) (err error) 
 	end := found.GoodBytes + tail.Bytes
 	tail.Unreadable = s.Unreadable(found.GoodBytes, end)
 	if r.o.Clean && r.o.Kind != Replica {
-		tail.HeadersEnd = endByHeaders(s, found)
+		tail.HeadersEnd = endByHeaders(s.Segment, found)
 	}
 	tail.Zeros, err = segment.ZerosOnly(s.Log(), found.GoodBytes, end)
 	return err

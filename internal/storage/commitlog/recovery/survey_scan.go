@@ -31,7 +31,7 @@ var maxHeldBytes int64 = 4 << 30
 // verify reads every batch of segment i, and derives its indexes and the producer state after it. limit is an offset
 // that no batch may reach, or 0.
 func (r *Recovery) verify(i int, limit int64) error {
-	s := r.segments[i]
+	s := r.at(i)
 	r.o.Dir.Logger.Info("recovering segment", "segment", s.BaseOffset())
 	r.o.Metrics.SegmentsRecovered.Add(1)
 	size, err := s.Size()
@@ -99,7 +99,7 @@ func (r *Recovery) limitMemory(i int, size int64) error {
 		found.Missing {
 		return nil
 	}
-	return r.segments[i].StoreRecovered()
+	return r.at(i).StoreRecovered()
 }
 
 // segmentScan receives the batches of one segment.

@@ -66,7 +66,7 @@ func (r *Recovery) openSegments() error {
 // verifyFrom verifies the segments from the given one on, up to one that overlaps its predecessor.
 func (r *Recovery) verifyFrom(from int) error {
 	if from > 0 && r.segments[from].BaseOffset() == r.survey.RecoveryPoint {
-		r.segments[from-1].RequireRebuild() // see rewriteLastRoll
+		r.at(from - 1).RequireRebuild() // see rewriteLastRoll
 	}
 	for _, s := range r.segments[from:] { // the total is published in advance, so that progress can be shown
 		size, err := s.Size()
@@ -106,7 +106,7 @@ func (r *Recovery) verifyBeforeNext(i int) error {
 func (r *Recovery) surveyEnd() error {
 	s := &r.survey
 	i := len(r.segments) - 1
-	last := r.segments[i]
+	last := r.at(i)
 	size, err := last.Size()
 	if err != nil {
 		return err
@@ -138,7 +138,7 @@ func (r *Recovery) surveyEnd() error {
 // For example, a log was closed at offset 100, and its last batch had the offsets 90 to 99. A flipped bit turns the
 // base offset into 218, so the log seems to end at 228, after a gap of 128 offsets. Without the gap, it ends exactly at
 // the recovery point.
-func (r *Recovery) unconfirmedGap(s *segment.Segment, next, size int64) int64 {
+func (r *Recovery) unconfirmedGap(s segment.Recovering, next, size int64) int64 {
 	if r.o.Kind == MetadataLog || next <= r.o.RecoveryPoint {
 		return 0
 	}
@@ -172,7 +172,7 @@ func (r *Recovery) findOverflow() (err error) {
 		case s.Verified && !r.o.Clean, lacksIndex && i == len(all)-1:
 			s.Overflows = s.Next > s.Base && !r.segments[i].CanHold(s.Next-1)
 		case lacksIndex:
-			s.Overflows, err = r.segments[i].HasOverflow(all[i+1].Base)
+			s.Overflows, err = r.at(i).HasOverflow(all[i+1].Base)
 		}
 		if err != nil || s.Overflows {
 			return err

@@ -8,14 +8,31 @@ import (
 	"tidemark/internal/storage/disk/filecache"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
+	"tidemark/record"
 	"tidemark/vfs"
 )
 
-// Recovery reads the segments of a log before it decides anything. They are read-only meanwhile: whatever they derive
-// from their batches stays in memory, and is stored afterwards without reading the batches again.
+// Recovering has the operations that are valid only while a log is being opened, when a segment has a single user.
+//
+// Recovery reads the segments before it decides anything. They are read-only meanwhile: whatever they derive from their
+// batches stays in memory, and is stored afterwards without reading the batches again.
+type Recovering struct{ *Segment }
 
-// OpenReadOnly is like [Open], but the segment changes no file until [Segment.MakeWritable]. It must have a single user
-// until then.
+// End returns the offset and the position after the last good batch, and why any later bytes are not one.
+func (s Recovering) End(size int64) (next, pos int64, corruption, err error) { return s.findEnd(size) }
+
+// HeaderBefore returns the header of the batch before the one with the given base offset and position.
+func (s Recovering) HeaderBefore(offset, pos int64) (record.Header, bool) {
+	return s.headerBefore(offset, pos)
+}
+
+// Unreadable reports whether the disk may have failed to read some of the bytes [from, to).
+func (s Recovering) Unreadable(from, to int64) bool { return s.unreadable(from, to) }
+
+// TruncateTail removes the bytes after the last good batch.
+func (s Recovering) TruncateTail(size int64) error { return s.truncateTail(size) }
+
+// OpenReadOnly is like [Open], but the segment changes no file until [Recovering.MakeWritable].
 func OpenReadOnly(env *Env, base int64, cfg Config, present PresentFiles) *Segment {
 	s := Open(env, base, cfg, present)
 	s.names.state = namesReadOnly
@@ -45,7 +62,7 @@ func OpenMissing(env *Env, base int64, cfg Config) (*Segment, error) {
 
 // StoreRecovered writes the indexes that [Segment.Recover] has built for a read-only segment. It works in place, so
 // that it needs no free space. The caller flushes the segment.
-func (s *Segment) StoreRecovered() error {
+func (s Recovering) StoreRecovered() error {
 	if s.current.load().stored(HasIndex) {
 		return nil
 	}
@@ -61,7 +78,7 @@ func (s *Segment) StoreRecovered() error {
 }
 
 // ResetAborted replaces the entries of the transaction index in place, after [Segment.Recover].
-func (s *Segment) ResetAborted(txns []index.AbortedTxn) error {
+func (s Recovering) ResetAborted(txns []index.AbortedTxn) error {
 	s.current.update(func(f *fileSet) { f.txnsInDoubt = false })
 	s.setTxnTrust(compared)
 	if err := s.resetTxns(); err != nil {
@@ -77,7 +94,7 @@ func (s *Segment) ResetAborted(txns []index.AbortedTxn) error {
 
 // MakeWritable ends the read-only state, and stores what the checks of the segment have rebuilt so far. The earlier
 // segments of the log must be writable already.
-func (s *Segment) MakeWritable() error {
+func (s Recovering) MakeWritable() error {
 	s.names.setSuffix("")
 	f := s.current.load()
 	if f.log == nil { // the segment has not been used
