@@ -7,6 +7,8 @@ import (
 	"syscall"
 )
 
+// On a copy-on-write file system, a rewrite needs free space.
+
 // MinPageBytes divides the page size of every supported system.
 const MinPageBytes = 4096
 

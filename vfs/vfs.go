@@ -8,7 +8,8 @@
 //
 // Durability: WriteAt and Truncate reach the page cache only. Sync makes one
 // file's bytes durable, SyncDir makes the creation, renaming and removal of the
-// entries of one directory durable.
+// entries of one directory durable. A rename within a directory is assumed to
+// be atomic.
 //
 // I/O errors are of type *fs.PathError, possibly wrapped.
 package vfs

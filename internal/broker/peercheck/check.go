@@ -23,6 +23,11 @@ import (
 	"tidemark/internal/security/auth"
 )
 
+// The check changes nothing on the peers, but they log and count a rejected login. To test inbound connections, the
+// check asks each peer which settings it connects with, and tests those against this node's listeners. This test has
+// gaps: Kafka does not support the request, and no peer reports a password, or a Kerberos or OAuth principal. A
+// dedicated controller cannot ask the brokers at all.
+
 // ErrRejected means that the node could not work with its peers.
 var ErrRejected = errors.New("the node cannot work with its peers")
 

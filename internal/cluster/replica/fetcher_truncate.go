@@ -37,6 +37,8 @@ func (f *fetcher) truncate(state *fetchState, leader EpochEnd) error {
 		counts.UncleanTruncations.Add(1)
 		logger.Error("the leader lacks committed records, as after an unclean election; they are kept in cut-* files",
 			"high_watermark", committed)
+	// After a restart, a former leader no longer knows which uncommitted records it acknowledged. It then truncates them
+	// without a warning or a copy, as Kafka does.
 	case state.at.mayBeAcknowledged(end):
 		logger.Warn("the leader lacks records that may have been acknowledged; they are kept in cut-* files if they fit")
 	default:

@@ -26,7 +26,8 @@ const (
 //
 // The lease is interrupted if the broker gives up leaderships, or if it still had a short session that may have
 // expired. An unreplicated append then waits until the broker knows which partitions it leads, or until the regular
-// timeout has passed, after which Kafka would have replaced it too.
+// timeout has passed, after which Kafka would have replaced it too. A fast failover can still occur if the broker
+// pauses just as it accepts the first such write.
 //
 // No method waits for a partition lock or a disk.
 type Lease struct {

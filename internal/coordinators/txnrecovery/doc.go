@@ -12,4 +12,16 @@
 //
 // Brokers use node RPCs for all three. ListTransactions could not prove that a producer is unknown: it omits the ids
 // that ACLs hide, and does not say which partitions it covers. A Kafka broker therefore provides no evidence.
+//
+// Recovery has these limits:
+//
+//   - If all replicas of a partition lose the later records of a transaction, its earlier records stay open. They are
+//     aborted when the transaction times out. But if the producer is still running and commits again before that, it
+//     commits them too.
+//   - With transactions v1, all transactions of a producer instance share one epoch. As in Kafka, a transaction that is
+//     not durable can therefore get the outcome of an earlier or later one.
+//   - As in Kafka, if a producer epoch is lost and no running broker has seen it, the coordinator issues it again. Two
+//     producer instances can then share it.
+//   - Brokers that run Kafka do not sync for a transaction's commit, and do not end hanging transactions. Tidemark does
+//     not end one either if its coordinator might be a Kafka broker.
 package txnrecovery

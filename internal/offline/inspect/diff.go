@@ -14,6 +14,9 @@ import (
 	"tidemark/vfs"
 )
 
+// A diff verifies every checksum, but decodes only batches whose bytes differ. It does not compare indexes, snapshots,
+// or producer epochs and sequence numbers.
+
 // The results of a [Comparison].
 const (
 	DiffSame    = "same"

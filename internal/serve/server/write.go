@@ -14,6 +14,9 @@ import (
 	"tidemark/vfs"
 )
 
+// If records are truncated while the broker writes a fetch response, it closes the connection. But as in Kafka, a
+// truncation can still change bytes that are already queued in a socket without TLS.
+
 const (
 	// copyBelow is the size below which a file range is copied. One write of everything is cheaper than a separate
 	// sendfile.

@@ -9,6 +9,12 @@ import (
 	"tidemark/internal/storage/integrity/dataloss"
 )
 
+// Kafka's checkpoint files have no checksums, so a value can be wrong although the file is well-formed. A broker in a
+// cluster corrects such values from the batches and the other replicas. If its files disagree about the log start
+// offset, consumers of the offsets in question get a retriable error until another replica confirms where the log
+// starts. If no follower returns within replica.lag.time.max.ms, or if the files are lost, deleted records can
+// reappear.
+
 // readCheckpoints reads and removes the clean shutdown marker, and reads the checkpoint files. It keeps the usable
 // lines of a malformed file, whereas Kafka takes the directory offline.
 func (m *Manager) readCheckpoints(d *directory) (err error) {

@@ -9,6 +9,11 @@ import (
 	"tidemark/record"
 )
 
+// A torn write is one that had not completely reached the disk when the power failed. Later writes can be on the disk
+// although earlier ones are not, so it need not be at the end of the log. If the disk zeroes a sector after a sync,
+// that looks like a torn write until the next checkpoint covers it. So does a wrong length if all later batches of the
+// segment are corrupt too.
+
 // SectorBytes is the smallest unit that a disk writes atomically.
 const SectorBytes = 512
 

@@ -10,6 +10,10 @@ import (
 	"tidemark/internal/storage/segment"
 )
 
+// After a crash, the end of the log is compared with the last checkpoints, which are seconds old if each append is
+// synced, and can otherwise be a minute old. In a tiered topic, the broker first takes back what it has uploaded, so
+// only the later offsets stay missing.
+
 // SegmentsFrom returns the segments that are missing from an offset up to the first segment. recorded holds the base
 // offsets that the log is known to have had.
 func (l *Log) SegmentsFrom(start int64, recorded iter.Seq[int64]) []Gap {

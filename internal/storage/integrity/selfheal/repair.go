@@ -14,6 +14,10 @@ import (
 // A repair replaces a corrupt segment with a copy in which other replicas have supplied the lost batches. It first
 // reads what they can supply, without writing anything (repair_plan.go). It then fetches those batches again.
 
+// If a leader's corrupt batch is not replicated yet, the leader hands the partition to a follower. It does not do so if
+// that would lose records that it has acknowledged with acks=1. It then waits until an operator gives up the corrupt
+// ones.
+
 // Source is another replica of the partition.
 type Source struct {
 	Broker int32
