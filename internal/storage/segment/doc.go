@@ -60,6 +60,12 @@
 //
 //   - A base offset that moved within a gap left by compaction, and wrong leader epochs in adjacent batches. A
 //     partition's only replica also misses both fields in its last batch after a crash.
+//   - A wrong leader epoch that the epoch checkpoint has too, for example because the checkpoint was lost and rebuilt
+//     from the batches. If the second batch of an epoch is the first of its segment or the last of the log, it can then
+//     be served with too low an epoch until the batch before it is read.
+//   - A wrong leader epoch in remote storage, where it is not verified again. The scrub does not read remote segments.
+//   - Transaction indexes that Kafka, or Tidemark 0.7.0 or older, has rebuilt across a corrupt marker. They can be
+//     wrong until the corruption is found and repaired.
 //   - Until the scrub runs, a .log file that was replaced by another with the same size and modification time.
 //   - Until a fetch or the scrub finds it, a corrupt length that ends exactly where a later batch ends. A scan of the
 //     headers takes the batches in between for a gap from compaction. If such a scan builds the summary, timestamp

@@ -1,6 +1,9 @@
 // Package validation checks the batches that a leader is asked to append, and recompresses them if the topic requires
 // it. No check depends on the state of a log, so none needs a lock or I/O.
 //
+// A zstd window, a snappy block or a decompressed legacy message set must fit in an eighth of the memory limit. Unlike
+// in Kafka, max.decompressed.message.bytes does not affect compaction or lookups of stored records.
+//
 // The behavior follows LogValidator of Kafka 4.3.1.
 package validation
 
