@@ -148,7 +148,7 @@ part-packages: dist
 part-guest: DISTFLAGS += -only deb,image,chart
 part-guest: dist
 	@$(GO) test -tags dist ./test/dist/guest -list '$(firstword $(subst /, ,$(STAGE)))' | grep '^Test' || \
-	  { echo 'STAGE=$(STAGE) matches no stage; doc/internals/testing.md lists them' >&2; exit 2; }
+	  { echo 'STAGE=$(STAGE) matches no stage; test/README.md lists them' >&2; exit 2; }
 	$(GO) test -tags dist -count=1 -v -timeout 3h ./test/dist/guest -run '$(STAGE)' $(TESTFLAGS)
 
 part-builds: dist cross
