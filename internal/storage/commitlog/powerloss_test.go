@@ -197,3 +197,44 @@ func TestUndecidedMarkIsDurableBeforeTheDerivedFiles(t *testing.T) {
 		}
 	})
 }
+
+// After a clean shutdown, no recovery flushes the indexes that Open has rebuilt.
+func TestIndexesThatOpenRebuildsAreDurable(t *testing.T) {
+	eachDeployment(t, func(t *testing.T, d deployment) {
+		r := d.opened(t, 16)
+		must.Succeed(t, r.close())
+		r.remove(layout.OffsetIndex, 12)
+		r.remove(layout.TimeIndex, 12)
+		r.mem.SyncAll()
+		r.opened()
+		now, after := files(t, r.mem, testDir), files(t, r.afterPowerLoss(1, 0).mem, testDir)
+		for _, kind := range []string{layout.OffsetIndex, layout.TimeIndex} {
+			name := layout.FileName(12, kind)
+			if after[name] == "" || !strings.HasPrefix(now[name], after[name]) { // the rest is preallocated
+				t.Errorf("%s has %d bytes after a power loss", name, len(after[name]))
+			}
+		}
+	})
+}
+
+// The recovery point passes these snapshots, so no later recovery would write them again.
+func TestSnapshotsOfARecoveryAreDurable(t *testing.T) {
+	eachDeployment(t, func(t *testing.T, d deployment) {
+		r := d.stopped(t)
+		r.remove(layout.Snapshot, 4, 8, 12, 15)
+		r.clean, r.point = false, 0
+		r.mem.SyncAll()
+		r.opened().wantDurable("12.index", "12.timeindex") // of the active segment
+	})
+}
+
+// After the split, no file name shows any more that the log began at offset 0.
+func TestRestoredEpochsKeepTheOffsetsThatASplitDrops(t *testing.T) {
+	w := wideLog(t, []int64{57, 58, 5_000_000_000}, true)
+	syncAll(t, w)
+	must.Succeed(t, w.open())
+	got := files(t, w.crash(rand.New(rand.NewPCG(1, 1)), 0).mem, testDir)[checkpoint.LeaderEpochFile]
+	if want := "0\n1\n0 0\n"; got != want || w.log.FirstBaseOffset() != 57 {
+		t.Errorf("durable epochs %q, want %q; first segment %d", got, want, w.log.FirstBaseOffset())
+	}
+}
