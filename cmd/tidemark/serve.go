@@ -79,7 +79,7 @@ tiers are served as one log.
 
 With --check, the command does not start the broker or change anything. It prints the warnings
 and any error that startup with the same options would produce, and what it could not check.
-If the node is stopped, it also prints what recovery would truncate, keep or mark in each log.
+If the node is stopped, it also prints what recovery would truncate, keep or mark in each partition.
 In a cluster, it also connects to the other voters and brokers with these settings. A rejection
 fails the check; peers that are down or starting are only listed as not reached.
 Kafka or Tidemark may be running on the directories. Run it as the broker's user.

@@ -71,7 +71,8 @@ func reportCheck(env *cli.Env, o serveOptions, checked broker.CheckResult, start
 		verdict, level = verdict+"; WARNING: clients or peers may not reach this node", slog.LevelWarn
 	}
 	if n := len(checked.Recovery.Logs); n > 0 && status == 0 {
-		verdict, level = verdict+"; WARNING: see the recovery plan for "+human.TerminalStyle.Count(int64(n), "log"), slog.LevelWarn
+		verdict += "; WARNING: see the recovery plan for " + human.TerminalStyle.Count(int64(n), "log")
+		level = slog.LevelWarn
 	}
 	summary := []any{"status", status, "error", startErr}
 	if len(checked.Peers) > 0 {

@@ -64,4 +64,13 @@ func TestServeCheckPrintsTheRecoveryPlan(t *testing.T) {
 	if !maps.Equal(files(), before) {
 		t.Error("the check has changed the log")
 	}
+
+	index := dir + "/orders-0/00000000000000000000.index"
+	must.Succeed(t, os.Remove(index))
+	must.Succeed(t, os.Mkdir(index, 0o755)) // permissions would not stop root
+	out, status := callJoined(t,
+		strings.Fields("serve --check --listen 127.0.0.1:0 --set tidemark.admin.listener= --data "+dir)...)
+	if status != 1 || !strings.Contains(out, "take the log directory offline") || !strings.Contains(out, index) {
+		t.Errorf("an index that cannot be written: status %d:\n%s", status, out)
+	}
 }

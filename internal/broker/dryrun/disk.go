@@ -15,8 +15,9 @@ import (
 	"tidemark/vfs"
 )
 
-// Disk returns a view of the real file system that keeps all changes in memory. Creating a directory or taking
-// a lock fails if the real call would. A lock held by another process is recorded, but is not an error.
+// Disk returns a view of the real file system that keeps all changes in memory. Creating a directory, opening a file for
+// an update or taking a lock fails if the real call would. A lock held by another process is recorded, but is not an
+// error.
 func (r *Run) Disk(system vfs.FS) vfs.FS {
 	return &disk{FS: vfs.Overlay(system), run: r, listed: map[string]map[string]bool{}}
 }
@@ -40,6 +41,18 @@ func (d *disk) MkdirAll(name string, perm fs.FileMode) error {
 		return &fs.PathError{Op: "mkdir", Path: name, Err: err}
 	}
 	return d.FS.MkdirAll(name, perm)
+}
+
+func (d *disk) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	if flag == os.O_RDWR {
+		if err := unix.Access(name, unix.W_OK); errors.Is(err, fs.ErrPermission) {
+			return nil, &fs.PathError{Op: "open", Path: name, Err: err}
+		}
+		if info, err := d.Stat(name); err == nil && info.IsDir() {
+			return nil, &fs.PathError{Op: "open", Path: name, Err: syscall.EISDIR}
+		}
+	}
+	return d.FS.OpenFile(name, flag, perm)
 }
 
 func (d *disk) Lock(name string) (io.Closer, error) {

@@ -1,8 +1,12 @@
 package commitlog
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 
+	"tidemark/internal/storage/commitlog/internal/logfiles"
 	"tidemark/internal/storage/commitlog/internal/replay"
 	"tidemark/internal/storage/commitlog/recovery"
 	"tidemark/internal/storage/format/checkpoint"
@@ -12,8 +16,10 @@ import (
 	"tidemark/vfs"
 )
 
-// DescribeRecovery returns what [Open] would do, as the sentences of [recovery.Describe]. It changes nothing on disk.
+// DescribeRecovery returns what [Open] would do, as the sentences of [recovery.Describe]. It changes nothing on disk,
+// but fails if it cannot open the files that Open would write.
 func DescribeRecovery(o Options) (steps []string, _ error) {
+	disk := logfiles.Dir{FS: o.FS, Path: o.Dir}
 	o.FS = vfs.Overlay(o.FS) // a plan that is only a first step has to be applied before the next survey
 	o.Files = nil
 	o.Pages = nil
@@ -22,7 +28,7 @@ func DescribeRecovery(o Options) (steps []string, _ error) {
 	for {
 		l := newLog(o)
 		l.disconnect()
-		described, repeat, err := describeRound(l.newRecovery(false))
+		described, repeat, err := describeRound(l.newRecovery(false), disk)
 		if err != nil {
 			return nil, fmt.Errorf("open log %s: %w", l.name, err)
 		}
@@ -34,7 +40,7 @@ func DescribeRecovery(o Options) (steps []string, _ error) {
 	}
 }
 
-func describeRound(r *recovery.Recovery) (steps []string, repeat *recovery.LastRun, _ error) {
+func describeRound(r *recovery.Recovery, disk logfiles.Dir) (steps []string, repeat *recovery.LastRun, _ error) {
 	defer r.Release()
 	survey, plan, err := surveyAndDecide(r)
 	if err != nil {
@@ -42,13 +48,26 @@ func describeRound(r *recovery.Recovery) (steps []string, repeat *recovery.LastR
 	}
 	steps = recovery.Describe(survey, plan)
 	if plan.Repeat == recovery.Final { // an overlay is never split, so any other plan is repeated
-		return steps, nil, nil
+		return steps, nil, checkWritable(disk, survey.FilesToWrite())
 	}
 	result, err := r.Apply(plan)
 	if err != nil {
 		return nil, nil, err
 	}
 	return steps, result.Repeat, nil
+}
+
+func checkWritable(disk logfiles.Dir, names []string) error {
+	for _, name := range names {
+		f, err := disk.FS.OpenFile(disk.Join(name), os.O_RDWR, 0)
+		if err == nil {
+			err = f.Close()
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
 }
 
 func surveyAndDecide(r *recovery.Recovery) (*recovery.Survey, *recovery.Plan, error) {

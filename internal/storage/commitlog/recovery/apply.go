@@ -94,7 +94,7 @@ func (r *Recovery) removeManifest() error {
 }
 
 func (a *applier) markLosses() error {
-	for _, offset := range a.plan.Markers {
+	for _, offset := range a.plan.HoleMarkers {
 		if err := a.manifest.MarkHole(a.o.Dir.FS, a.o.Dir.Path, offset, ""); err != nil {
 			return err
 		}

@@ -29,7 +29,8 @@ func Describe(s *Survey, p *Plan) []string {
 
 type description struct {
 	planner
-	steps []string
+	steps           []string
+	keepsBadOffsets bool
 }
 
 func (d *description) add(format string, args ...any) {
@@ -44,8 +45,11 @@ func (d *description) describeSegments() {
 			d.add("create %s as an empty file, because it is missing", name)
 		}
 		for _, c := range d.badRanges(i) {
+			if d.plan.Truncation != nil && c.From >= *d.plan.Truncation {
+				break
+			}
+			d.keepsBadOffsets = d.keepsBadOffsets || c.From < c.To
 			switch {
-			case d.plan.Truncation != nil && c.From >= *d.plan.Truncation:
 			case c.IsHole():
 				d.add("mark %s as missing; %s", offsets(c.From, c.To), d.remedy())
 			case c.From >= c.To:
@@ -65,17 +69,22 @@ func (d *description) describeSegments() {
 }
 
 func (d *description) remedy() string {
-	if d.Kind == Replica {
+	switch {
+	case d.Kind == Replica:
 		return "another replica has to supply them"
+	case d.Tiered:
+		return "consumers stop at those that remote storage does not have"
 	}
 	return "consumers stop there"
 }
 
 func (d *description) describeEnd() {
 	p := d.plan
-	end := p.End
+	end := p.FinalEnd()
+	if d.keepsBadOffsets {
+		d.add("stop read_committed consumers at the start of any transaction that is open at those offsets")
+	}
 	if p.Truncation != nil {
-		end = *p.Truncation
 		d.add("move %s to cut-* files, because the write at offset %d did not reach the disk", offsets(end, p.End), end)
 	} else if p.LostEnd != nil && !p.LostEnd.IsHole {
 		d.add("skip %s, which are missing at the end of the log", offsets(p.LostEnd.From, p.End))
@@ -91,4 +100,16 @@ func offsets(from, to int64) string {
 		return fmt.Sprint("offset ", from)
 	}
 	return fmt.Sprintf("offsets %d to %d", from, to-1)
+}
+
+// FilesToWrite returns the names of the segment files that a startup with this survey opens for writing.
+func (s *Survey) FilesToWrite() (names []string) {
+	for i := range s.Segments {
+		if found := &s.Segments[i]; !found.Missing && (found.Verified || i == len(s.Segments)-1) {
+			for _, kind := range []string{layout.Log, layout.OffsetIndex, layout.TimeIndex} {
+				names = append(names, layout.FileName(found.Base, kind))
+			}
+		}
+	}
+	return names
 }

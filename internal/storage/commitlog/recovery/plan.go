@@ -18,9 +18,9 @@ type Plan struct {
 	Leftovers logfiles.Leftovers
 	// Remove lists the indexes that have no .log file.
 	Remove []string
-	// Markers holds the offsets that get a hole marker, and Recreate the base offsets of the missing segments, which
+	// HoleMarkers holds the offsets that get a marker file, and Recreate the base offsets of the missing segments, which
 	// become empty files. The log thus keeps its start offset, and each segment can be repaired on its own.
-	Markers, Recreate []int64
+	HoleMarkers, Recreate []int64
 
 	// Tails says what happens to the bytes after the last good batch of each segment that has any.
 	Tails []TailPlan
@@ -29,7 +29,8 @@ type Plan struct {
 	// Split is the base offset of the segment to split, if Repeat is AfterSplit.
 	Split int64
 
-	Start, End int64 // the log start offset and the log end offset
+	// Start is the log start offset. End is where the kept segments end, before any Truncation.
+	Start, End int64
 	// Roll means that appends need a new segment, because the log has none, or its last one is corrupt or incomplete.
 	// Kafka's recovery, which deletes everything from the first bad batch on, could otherwise delete the new records.
 	Roll bool
@@ -41,6 +42,14 @@ type Plan struct {
 	// Truncation is set if a write before End was lost in a crash. The log then ends at that offset instead, and the
 	// later bytes move to cut-* files.
 	Truncation *int64
+}
+
+// FinalEnd returns the log end offset after the plan.
+func (p *Plan) FinalEnd() int64 {
+	if p.Truncation != nil {
+		return *p.Truncation
+	}
+	return p.End
 }
 
 // Repeat is the reason why recovery starts over.
@@ -111,7 +120,7 @@ func Decide(s *Survey) (*Plan, error) {
 	case len(s.Leftovers.Swaps) > 0:
 		return &Plan{Repeat: AfterSwap, Leftovers: s.Leftovers}, nil
 	}
-	p := planner{Survey: s, plan: &Plan{Leftovers: s.Leftovers, Remove: s.OrphanFiles, Markers: slices.Clone(s.Lost)}}
+	p := planner{s, &Plan{Leftovers: s.Leftovers, Remove: s.OrphanFiles, HoleMarkers: slices.Clone(s.Lost)}}
 	for i := range s.Segments {
 		if s.Segments[i].Missing {
 			p.plan.Recreate = append(p.plan.Recreate, s.Segments[i].Base)
@@ -173,7 +182,7 @@ func (p *planner) decideTails() error {
 		return nil
 	}
 	lastGood := lastWithBatches(segments)
-	wasLonger := segments[lastGood].Next < p.knownEnd()
+	recordsFollowed := segments[lastGood].Next < p.knownEnd() // the last good batch was not the last one
 	for i := range segments {
 		s := &segments[i]
 		if !s.Verified || s.Tail.Bytes == 0 {
@@ -181,10 +190,11 @@ func (p *planner) decideTails() error {
 		}
 		tail := TailPlan{Index: i, Action: KeepCorrupt}
 		isLast := i == len(segments)-1
+		goodBatchFollows := i < lastGood
 		switch {
-		case i < lastGood && s.Tail.Zeros && s.Next == segments[i+1].Base: // preallocated space; no offset is missing
+		case goodBatchFollows && s.Tail.Zeros && s.Next == segments[i+1].Base: // preallocated space; no offset is missing
 			tail.Action = DropZeros
-		case i < lastGood, wasLonger && !isLast:
+		case goodBatchFollows, recordsFollowed && !isLast:
 			tail.To = segments[i+1].Base
 		case isLast && p.reached(s) > s.Next:
 			tail.To = p.reached(s)
@@ -194,14 +204,6 @@ func (p *planner) decideTails() error {
 		p.plan.Tails = append(p.plan.Tails, tail)
 	}
 	return nil
-}
-
-// reached returns the offset up to which the last segment is known to have had records that cannot be fetched again.
-func (p *planner) reached(last *Segment) int64 {
-	if end := p.knownEnd(); end >= last.Next {
-		return end
-	}
-	return last.Tail.HeadersEnd // the checkpoints are behind, so only the batches show where the log ended
 }
 
 // endAt ends the log after the last good batch of segment i.
@@ -273,7 +275,7 @@ func (p *planner) decideLostEnd() {
 	plan := p.plan
 	switch proven, known := p.provenEnd(), p.knownEnd(); {
 	case plan.End < proven:
-		plan.Markers = append(plan.Markers, plan.End)
+		plan.HoleMarkers = append(plan.HoleMarkers, plan.End)
 		plan.LostEnd = &LostEnd{From: plan.End, IsHole: true}
 		plan.End = proven
 		plan.Roll = true
@@ -287,18 +289,6 @@ func (p *planner) decideLostEnd() {
 	}
 }
 
-// provenEnd returns the offset that the log has certainly reached, or 0. Only such a proof may stop the consumers.
-func (p *planner) provenEnd() int64 {
-	i := p.plan.Keep - 1
-	switch {
-	case !p.FindHoles || i < 0:
-		return 0
-	case p.Tiered && len(p.Known.Segments) == 0: // see lostOnlySegment
-		return p.knownEnd()
-	}
-	return p.Known.LostEnd(p.plan.End, p.Segments[i].Base, p.sizeOf(i))
-}
-
 // nextOffset returns the base offset of the segment after segment i, or the log end offset.
 func (p *planner) nextOffset(i int) int64 {
 	if i+1 < p.plan.Keep {
@@ -310,7 +300,7 @@ func (p *planner) nextOffset(i int) int64 {
 // decideHoles sets Marked.
 func (p *planner) decideHoles() {
 	markers := logfiles.Markers{
-		Offsets: slices.Concat(p.Markers, p.plan.Markers), Discarded: p.Discarded, Undecided: p.Undecided,
+		Offsets: slices.Concat(p.HoleMarkers, p.plan.HoleMarkers), Discarded: p.Discarded, Undecided: p.Undecided,
 		CanRefetch: p.Kind == Replica, Compacted: p.Compacted, StartOffset: p.plan.Start, Known: &p.Known,
 	}
 	for i := range p.kept() {

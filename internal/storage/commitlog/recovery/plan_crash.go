@@ -37,16 +37,6 @@ func (p *planner) floor(offset int64) int {
 	return max(sort.Search(p.plan.Keep, func(i int) bool { return p.Segments[i].Base > offset })-1, 0)
 }
 
-// syncedEnd returns an offset below which no write can be torn. If each append was synced, neither the high watermark
-// nor a roll got ahead of the last sync.
-func (p *planner) syncedEnd() int64 {
-	synced := max(p.firstUnsynced(), p.plan.Start)
-	if !p.AppendsSynced {
-		return synced
-	}
-	return max(synced, p.HighWatermark, p.Segments[p.floor(p.plan.End-1)].Base)
-}
-
 // listed reports whether the manifest shows that segment i was synced, although the recovery point may not.
 func (p *planner) listed(i int) bool {
 	_, listed := p.Known.Manifest.Sizes[p.Segments[i].Base]
@@ -59,22 +49,30 @@ func (p *planner) isTornWrite(i int, c segment.Corruption) bool {
 	if belowRecoveryPoint := c.From < p.RecoveryPoint && c.To <= p.RecoveryPoint; belowRecoveryPoint || c.IsHole() {
 		return false
 	}
-	holdsNoOffsets := c.From >= c.To
-	looksTorn := c.From >= p.syncedEnd() && slices.Contains(p.Segments[i].Torn, c.Pos)
-	if p.Kind != Replica {
-		// Bytes after the last offset of a segment are no loss, and the disk may read an unreadable sector again.
-		harmless := holdsNoOffsets && c.End >= p.sizeOf(i)
-		return looksTorn && !harmless && !p.Segments[i].isUnreadable(c)
+	if p.Kind == Replica {
+		return p.isTornInReplica(i, c)
 	}
+	// Bytes after the last offset of a segment are no loss, and the disk may read an unreadable sector again.
+	harmless := c.From >= c.To && c.End >= p.sizeOf(i)
+	return p.looksTorn(i, c) && !harmless && !p.Segments[i].isUnreadable(c)
+}
+
+// isTornInReplica also counts bytes that do not look torn, unless they are known to be committed or synced.
+func (p *planner) isTornInReplica(i int, c segment.Corruption) bool {
 	switch {
 	case p.listed(i):
 		return false
-	case holdsNoOffsets: // the lost bytes include the base offset of the next batch, which no checksum covers
+	case c.From >= c.To: // the lost bytes include the base offset of the next batch, which no checksum covers
 		return true
-	case c.To > p.HighWatermark && !p.AppendsSynced: // not known to be committed or synced
+	case c.To > p.HighWatermark && !p.AppendsSynced:
 		return true
 	}
-	return looksTorn // corruption of synced records is repaired in place
+	return p.looksTorn(i, c) // corruption of synced records is repaired in place
+}
+
+// looksTorn reports whether a range may not have been synced, and its bytes look like an incomplete write.
+func (p *planner) looksTorn(i int, c segment.Corruption) bool {
+	return c.From >= p.syncedEnd() && slices.Contains(p.Segments[i].Torn, c.Pos)
 }
 
 func (s *Segment) isUnreadable(c segment.Corruption) bool {
@@ -111,7 +109,8 @@ func (p *planner) wasDurable(i int) bool {
 func (p *planner) mayHaveBeenRemoved(i int) bool {
 	s := &p.Segments[i]
 	tooWide := p.nextOffset(i)-1-s.Base > math.MaxInt32 // no segment can have held these offsets
-	if p.listed(i) || s.Next < p.syncedEnd() || p.Compacted || tooWide || s.Repaired || slices.Contains(p.Orphans, s.Next) {
+	wasSynced := p.listed(i) || s.Next < p.syncedEnd()
+	if wasSynced || p.Compacted || tooWide || s.Repaired || slices.Contains(p.Orphans, s.Next) {
 		return true
 	}
 	// A log that was copied without its config and checkpoints shows compaction only by gaps inside its segments.

@@ -72,10 +72,7 @@ func outcome(t *testing.T, s *Survey) string {
 		t.Fatal(err)
 	}
 	p := planner{s, plan}
-	end := plan.End
-	if plan.Truncation != nil {
-		end = *plan.Truncation
-	}
+	end := plan.FinalEnd()
 	parts := []string{fmt.Sprint("ends at ", end)}
 	for i := range p.kept() {
 		for _, c := range p.badRanges(i) {
@@ -206,6 +203,7 @@ func TestAnUnreadableTailIsTruncatedOnlyByAReplica(t *testing.T) {
 
 func TestDescribe(t *testing.T) {
 	const first, second = "00000000000000000000.log", "00000000000000000003.log"
+	const transactions = "stop read_committed consumers at the start of any transaction that is open at those offsets"
 	startsLater := func(s *Survey) { s.StartOffset = 9 }
 	for _, c := range []struct {
 		survey *Survey
@@ -215,12 +213,13 @@ func TestDescribe(t *testing.T) {
 		{drawn("...|...0", crashed(Standalone, 1)), func(*Survey) {}, nil},
 		{drawn("x..|.t.j", crashed(Standalone, 1)), func(*Survey) {}, []string{
 			"keep offset 0 in " + first + " as corrupt; consumers stop there",
-			"move the last 100 B of " + second + ", which hold no valid batch, to a cut-* file",
+			"move the last 100 B of " + second + ", which hold no valid batch, to a cut-* file", transactions,
 			"move offsets 4 to 5 to cut-* files, because the write at offset 4 did not reach the disk",
 			"continue the log at offset 4"}},
 		{drawn("___|...", stopped(Replica, 6)), func(s *Survey) { s.Segments[0].Missing, s.Lost = true, []int64{0} },
 			[]string{"create " + first + " as an empty file, because it is missing",
-				"mark offsets 0 to 2 as missing; another replica has to supply them", "continue the log at offset 6"}},
+				"mark offsets 0 to 2 as missing; another replica has to supply them", transactions,
+				"continue the log at offset 6"}},
 		{drawn("...", stopped(Standalone, 3)), startsLater, []string{
 			"set " + first + " aside, because it lies outside the log", "continue the log at offset 9"}},
 		{drawn("...", stopped(Replica, 3)), startsLater, []string{

@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"slices"
 	"time"
 
 	"tidemark/internal/storage/commitlog/internal/logfiles"
@@ -33,8 +32,8 @@ type Survey struct {
 	Orphans     []int64
 	OrphanFiles []string
 
-	// Markers holds the offsets of the hole markers on disk. Discarded is the subset that a repair has left.
-	Markers, Discarded []int64
+	// HoleMarkers holds the offsets of the marker files on disk. Discarded is the subset that a repair has left.
+	HoleMarkers, Discarded []int64
 	// Lost holds one offset for each further loss that the files prove, before the end of the log.
 	Lost []int64
 	// Changed holds the base offsets of the segments that are missing or shorter than their verification records say.
@@ -131,20 +130,6 @@ func (r *Recovery) Survey() (*Survey, error) {
 	}
 	s.Undecided = len(marks)+len(r.derived.undecided) > 0
 	return s, nil
-}
-
-// knownEnd returns an offset below which no offset may be reused, or 0. After a crash only the recovery point counts,
-// because later records may never have reached the disk.
-func (s *Survey) knownEnd() int64 {
-	switch {
-	case s.Kind == Replica || s.Kind == MetadataLog:
-		return 0
-	case s.Tiered && len(s.Known.Segments) == 0: // remote segments may use offsets even if no local one is left
-		return max(s.RecordedEnd, slices.Max(append([]int64{0}, s.Known.Snapshots...)))
-	case s.Clean:
-		return s.RecordedEnd
-	}
-	return s.RecoveryPoint
 }
 
 // logStart returns the log start offset, given the base offset of the first segment.

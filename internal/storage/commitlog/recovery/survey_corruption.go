@@ -15,7 +15,7 @@ import (
 func (r *Recovery) surveyCorruption() error {
 	s := &r.survey
 	all := s.Segments[:s.firstOverlap()]
-	markers := logfiles.Markers{Offsets: slices.Concat(s.Markers, s.Lost)}
+	markers := logfiles.Markers{Offsets: slices.Concat(s.HoleMarkers, s.Lost)}
 	for i := range all {
 		found := &all[i]
 		isLast := i == len(all)-1

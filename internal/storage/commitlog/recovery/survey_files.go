@@ -110,7 +110,7 @@ func (r *Recovery) collectEvidence() {
 	s.Orphans = r.found.Orphans()
 	s.OrphanFiles = r.found.OrphanFiles()
 	for _, gap := range s.Known.MarkedGaps() {
-		s.Markers = append(s.Markers, gap.Segment)
+		s.HoleMarkers = append(s.HoleMarkers, gap.Segment)
 	}
 	if s.Kind != Replica {
 		s.Discarded = r.o.Dir.DiscardedMarkers(r.found)
