@@ -270,7 +270,8 @@ func TestToolFindsTheLastSegmentOfATieredLogMissing(t *testing.T) {
 	r := stoppedSole(t, false, CleanupDelete)
 	r.removeSegments(0, 4, 8, 12)
 	known := dataloss.Log{Clean: true, Tiered: true, RecoveryPoint: 15, HighWatermark: 15}
-	missing := must.Value(MissingRanges(Options{FS: r.mem, Dir: testDir, Config: r.cfg, Kind: recovery.OnlyReplica}, known))
+	o := Options{FS: r.mem, Dir: testDir, Config: r.cfg, Kind: recovery.OnlyReplica}
+	missing := must.Value(MissingRanges(o, known))
 	if got := selfheal.FormatSpans(missing); got != "12-14" {
 		t.Errorf("a tool finds %q", got)
 	}

@@ -14,7 +14,8 @@ import (
 
 // CheckIntact returns an error if the log in a directory has certainly lost records, or cannot be read. The known
 // argument holds the facts stored outside that directory. For a partition's only replica, any segment is enough: no
-// other replica could supply lost records, so the log marks them as holes when it is opened. CheckIntact changes nothing on disk.
+// other replica could supply lost records, so the log marks them as holes when it is opened. CheckIntact changes
+// nothing on disk.
 func CheckIntact(o Options, known dataloss.Log) error {
 	o.StartOffset = known.StartOffset
 	r := newOffline(o)

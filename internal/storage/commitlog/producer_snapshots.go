@@ -102,7 +102,8 @@ func (l *Log) loadProducers() error {
 	// Snapshots stay only at base offsets, with one exception: inside a large active segment, a truncation of the
 	// uncommitted records would start its replay at the last committed snapshot.
 	committed := l.lastCommittedSnapshot()
-	if l.HasPeers() && v.endPos > producerstate.SavepointBytes && v.active().BaseOffset() < committed && committed < v.end {
+	inActive := v.active().BaseOffset() < committed && committed < v.end
+	if l.HasPeers() && v.endPos > producerstate.SavepointBytes && inActive {
 		keep = append(keep, committed)
 	}
 	if err := l.writer.producers.RemoveStraySnapshots(keep); err != nil {

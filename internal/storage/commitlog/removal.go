@@ -29,7 +29,3 @@ func (l *Log) deleteFiles(e deletedfiles.Entry) error {
 	})
 	return nil
 }
-
-func (l *Log) removeDurably(name string) error {
-	return deletedfiles.RemoveDurably(l.o.FS, l.Dir(), name)
-}

@@ -70,7 +70,9 @@ func changes(t *testing.T) map[string]change {
 		"rename":                    {d, false, inPlace(func(s *Segment) error { return s.Rename(SwapSuffix) })},
 		"delete":                    {d, false, inPlace((*Segment).Delete)},
 		"set aside":                 {d, false, inPlace(func(s *Segment) error { return (Recovering{s}).SetAside("aside") })},
-		"copy a part":               {d, false, inPlace(func(s *Segment) error { return (Recovering{s}).CopyPart(Part{102, 200, 400}) })},
+		"copy a part": {d, false, inPlace(func(s *Segment) error {
+			return (Recovering{s}).CopyPart(Part{102, 200, 400})
+		})},
 		"keep": {d, false, inPlace(func(s *Segment) error {
 			_, err := SaveCutFile(s.env.Files.FS(), s.Log(), "/d/cut", 0, 300)
 			return err

@@ -9,9 +9,9 @@ import (
 	"tidemark/record"
 )
 
-// findEnd finds the end of the log before the position end, by a scan from the last index entry. It returns the offset and
-// the position after the last good batch, or after known corruption that follows that batch. If the remaining bytes are
-// not a good batch, corruption is the *record.CorruptError that says why.
+// findEnd finds the end of the log before the position end, by a scan from the last index entry. It returns the
+// offset and the position after the last good batch, or after known corruption that follows that batch. If the
+// remaining bytes are not a good batch, corruption is the *record.CorruptError that says why.
 //
 // It verifies the checksum of the last batch, because the log end offset comes from its header.
 func (s *Segment) findEnd(end int64) (next, pos int64, corruption, err error) {
@@ -25,8 +25,8 @@ func (s *Segment) findEnd(end int64) (next, pos int64, corruption, err error) {
 	return next, pos, corruption, err
 }
 
-// QuickEnd is like [Recovering.End], for a reader that may never need the segment again. It skips the check of the time index, which
-// may have to read every batch header.
+// QuickEnd is like [Recovering.End], for a reader that may never need the segment again. It skips the check of the
+// time index, which may have to read every batch header.
 func (s *Segment) QuickEnd(end int64) (next, pos int64, err error) { return s.backend.quickEnd(end) }
 
 func (s localSegment) quickEnd(end int64) (next, pos int64, err error) {

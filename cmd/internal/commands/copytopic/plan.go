@@ -2,8 +2,11 @@ package copytopic
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"tidemark/internal/human"
 	"tidemark/internal/kafka"
@@ -26,9 +29,12 @@ func (c *copier) plan(ctx context.Context) error {
 		return err
 	}
 	needed := len(c.partitions)
-	if err := c.target.describe(ctx); err != nil {
+	switch err := c.target.describe(ctx); {
+	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		return fmt.Errorf("topic %s must exist at %s, with at least %s: %w", c.as, c.to,
 			human.TerminalStyle.Count(int64(needed), "partition"), err)
+	case err != nil:
+		return fmt.Errorf("look up topic %s at %s: %w", c.as, c.to, err)
 	}
 	if len(c.target.offsets) < needed {
 		return fmt.Errorf("topic %s at %s has %d of the %d partitions that it needs: add the others with "+
