@@ -52,12 +52,12 @@ func (p *segmentPicker) pickLocal() (c segment.Candidate, ok bool, err error) {
 				return c, false, err
 			}
 		}
-		largest, err := segments[i].LargestTimestamp()
+		reaches, err := segments[i].Reaches(p.ts)
 		if err != nil {
 			return c, false, err
 		}
 		p.trace.SegmentsConsidered++
-		if largest < p.ts {
+		if !reaches {
 			continue
 		}
 		if !log.acquire(p.view, segments[i]) {

@@ -43,6 +43,9 @@
 //	endsChecked   the ends of the index match the log: enough for lookups and the largest timestamp
 //	compared      every entry matches the log: enough for read_committed and for a seal
 //
+// A lookup at or below the last time index entry skips the part of endsChecked that reads the later batches
+// ([Segment.Reaches]).
+//
 // At every level, a lookup confirms its offset index entry (seek.go) and its time index entry (lookup_scan.go) with the
 // headers that it reads anyway. Package index notices pages that change on disk after they were written or compared.
 //

@@ -7,9 +7,20 @@ import (
 	"tidemark/internal/storage/index"
 )
 
+// checkExtent says how far checkEnds reads.
+type checkExtent uint8
+
+const (
+	toEndOfLog checkExtent = iota
+	// toLastTimeEntry ends the check with errStoppedAtLastEntry if it has passed so far, and much of the log is left.
+	toLastTimeEntry
+)
+
+var errStoppedAtLastEntry = errors.New("the batches after the last time index entry were not read")
+
 // checkEnds is the quick check for the trust level endsChecked. It looks for the usual results of a crash: an index
 // that is missing, ends in zeros, or does not end where the log does. It returns the problem, or "" if there is none.
-func (s *Segment) checkEnds() (string, error) {
+func (s *Segment) checkEnds(extent checkExtent) (string, error) {
 	if s.current.load().mustRebuild {
 		return reasonRolled, nil
 	}
@@ -30,7 +41,7 @@ func (s *Segment) checkEnds() (string, error) {
 	if problem != "" || err != nil {
 		return problem, err
 	}
-	return s.checkLastBatches(e, size)
+	return s.checkLastBatches(e, size, extent)
 }
 
 // checkLastOffsetEntry returns the last offset index entry, and confirms it with its batch. An empty index is a problem
@@ -65,7 +76,7 @@ func (s *Segment) hasValidOffsetEnd(size int64) bool {
 //
 // If timestamps stall, the scan can cover most of the log. Only those headers or a timestamp summary can show that the
 // time index has not lost its last entries, which would make lookups skip the segment and retention delete it early.
-func (s *Segment) checkLastBatches(lastOffsetEntry index.OffsetEntry, size int64) (string, error) {
+func (s *Segment) checkLastBatches(lastOffsetEntry index.OffsetEntry, size int64, extent checkExtent) (string, error) {
 	f := s.files()
 	last, hasEntry, err := f.times.Last()
 	if err != nil {
@@ -98,8 +109,12 @@ func (s *Segment) checkLastBatches(lastOffsetEntry index.OffsetEntry, size int64
 			if h.MaxTimestamp != last.Timestamp {
 				return wrongTimeEntry(last), nil
 			}
-			if lastOffsetEntry.Pos-sc.End() > smallLogBytes && s.hasNothingAfter(last.Timestamp) {
+			switch {
+			case lastOffsetEntry.Pos-sc.End() <= smallLogBytes:
+			case s.hasNothingAfter(last.Timestamp):
 				sc.Resume(lastOffsetEntry.Pos, size) // the summary has ruled out a newer batch in between
+			case extent == toLastTimeEntry:
+				return "", errStoppedAtLastEntry
 			}
 		case h.MaxTimestamp > last.Timestamp && s.CanHold(h.LastOffset):
 			return fmt.Sprintf("timestamp %d is newer than the last time index entry (%d, %d)",

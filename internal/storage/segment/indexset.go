@@ -29,6 +29,8 @@ type indexSet struct {
 	seal        sealState
 	mustRebuild bool // see [Recovering.RequireRebuild]
 	txnsInDoubt bool // a read-only segment has left the rebuild of its transaction index to [Recovering.MakeWritable]
+	// estimateConfirmed means that the estimate is the timestamp of a batch; see [Segment.Reaches].
+	estimateConfirmed bool
 	// largest is the largest timestamp of an inactive segment, or nil until a check or the [Metadata] provides it.
 	largest  *index.TimeEntry
 	estimate *int64 // see [Segment.EstimateLargest]; applies only while largest is nil

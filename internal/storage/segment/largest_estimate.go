@@ -1,6 +1,8 @@
 package segment
 
 import (
+	"errors"
+
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
 )
@@ -48,4 +50,50 @@ func (s *Segment) closingEntry() (last index.TimeEntry, ok bool) {
 		return last, false
 	}
 	return last, last.Offset < s.limit.Load() && last.Timestamp > 0 && checkTimeTail(times, 2) == nil
+}
+
+// Reaches reports whether the segment has a timestamp of at least ts.
+//
+// If a segment ends in old records, only a scan of all their headers can show that its time index has not lost its last
+// entries. A lookup at or below the last entry does not depend on later ones, so it needs only the other checks.
+func (s *Segment) Reaches(ts int64) (bool, error) {
+	if s.defersChecks() {
+		estimate, err := s.EstimateLargest()
+		if err == nil && estimate >= ts {
+			err = s.confirmEstimate()
+		}
+		if err != nil || s.indexCovers(ts) {
+			return err == nil, err
+		}
+	}
+	largest, err := s.LargestTimestamp()
+	return largest >= ts, err
+}
+
+// indexCovers reports whether a lookup of ts may use indexes that have passed only confirmEstimate.
+func (s *Segment) indexCovers(ts int64) bool {
+	f := s.current.load()
+	return f.estimateConfirmed && f.estimate != nil && *f.estimate >= ts
+}
+
+// confirmEstimate is like ensureEnds, but may leave out the batches after the last time index entry.
+func (s *Segment) confirmEstimate() error {
+	done := func() bool {
+		f := s.current.load()
+		return f.estimate == nil || f.estimateConfirmed
+	}
+	if done() {
+		return nil
+	}
+	s.checkMu.Lock()
+	defer s.checkMu.Unlock()
+	if done() {
+		return nil
+	}
+	err := s.checkFirstUse(toLastTimeEntry)
+	if errors.Is(err, errStoppedAtLastEntry) {
+		s.current.update(func(f *fileSet) { f.estimateConfirmed = true })
+		return nil
+	}
+	return err
 }

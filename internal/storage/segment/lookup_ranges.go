@@ -35,8 +35,10 @@ func (s localSegment) searchTimeIndex(q summary.Query, _ int64) (scanStart, erro
 //
 // For example, with the entries (100, 7) and (250, 19), a lookup of 200 starts at the batch that holds offset 7.
 func (s *Segment) timeFloor(ts, from int64) (scanStart, error) {
-	if err := s.ensureUsable(); err != nil {
-		return scanStart{}, err
+	if !s.indexCovers(ts) {
+		if err := s.ensureUsable(); err != nil {
+			return scanStart{}, err
+		}
 	}
 	var start scanStart
 	err := s.searchIndexes(func(f *fileSet) (err error) {
@@ -85,8 +87,10 @@ func (l *timeLookup) scanFrom(sc *scanner, entry timeEntry) error {
 // did.
 func (l *timeLookup) trySummaryFirst() (done bool, err error) {
 	s := l.s
-	if err := s.ensureEnds(); err != nil {
-		return false, err
+	if !s.indexCovers(l.q.Earliest) {
+		if err := s.ensureEnds(); err != nil {
+			return false, err
+		}
 	}
 	slowIndexes := s.summary.needed() || // an earlier lookup ran into a gap
 		l.q.From > s.base || // the time index may describe deleted records
