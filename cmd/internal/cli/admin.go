@@ -10,13 +10,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Topics returns all topics, in the order of the broker's response.
+// Topics returns all topics, in the order of the broker's response. It always sends a request; a caller that needs a
+// few topics many times uses [Admin.TopicsOf].
 func (a *Admin) Topics(ctx context.Context) ([]kmsg.MetadataResponseTopic, error) {
 	request := kmsg.NewPtrMetadataRequest()
 	response, err := Send[*kmsg.MetadataResponse](ctx, a, "listTopics", request)
 	if err != nil {
 		return nil, err
 	}
+	a.topics.replace(response)
 	return response.Topics, nil
 }
 
@@ -163,8 +165,14 @@ func listOffsetsRequest(found []OffsetResult, items []int, timestamp int64) *kms
 }
 
 func takeOffsets(found []OffsetResult, items []int, response *kmsg.ListOffsetsResponse) (again []int) {
+	results := map[Partition]*kmsg.ListOffsetsResponseTopicPartition{}
+	for _, t := range response.Topics {
+		for i, p := range t.Partitions {
+			results[Partition{Topic: t.Topic, ID: p.Partition}] = &t.Partitions[i]
+		}
+	}
 	for _, i := range items {
-		result := partitionResponse(response, found[i].Partition)
+		result := results[Partition{Topic: found[i].Topic, ID: found[i].ID}]
 		if result == nil {
 			found[i].Err = APIFailure(-1, nil)
 			continue
@@ -176,20 +184,6 @@ func takeOffsets(found []OffsetResult, items []int, response *kmsg.ListOffsetsRe
 		}
 	}
 	return again
-}
-
-func partitionResponse(response *kmsg.ListOffsetsResponse, p Partition) *kmsg.ListOffsetsResponseTopicPartition {
-	for i := range response.Topics {
-		if response.Topics[i].Topic != p.Topic {
-			continue
-		}
-		for j := range response.Topics[i].Partitions {
-			if response.Topics[i].Partitions[j].Partition == p.ID {
-				return &response.Topics[i].Partitions[j]
-			}
-		}
-	}
-	return nil
 }
 
 func (a *Admin) refreshLeaders(ctx context.Context, found []OffsetResult) error {

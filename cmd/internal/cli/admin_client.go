@@ -44,6 +44,7 @@ type Admin struct {
 	attempt     time.Duration     // for a single request
 	logMu       sync.Mutex        // ListOffsets sends to all leaders at once
 	controllers *controllerClient // nil if requests go to brokers
+	topics      topicCache
 }
 
 // NewAdmin creates an Admin from client settings, and warns about those that it ignores; see NewClient.

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/wire"
 )
 
@@ -368,15 +369,15 @@ func fetchedGroup(r *kmsg.OffsetFetchResponse) kmsg.OffsetFetchResponseGroup {
 // name is empty if the metadata does not list that id.
 func (c *client) topicNames(ctx context.Context, g kmsg.OffsetFetchResponseGroup,
 ) (func(kmsg.OffsetFetchResponseGroupTopic) string, error) {
-	byID := map[[16]byte]string{}
-	if slices.ContainsFunc(g.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool { return t.Topic == "" }) {
-		topics, err := c.admin.Topics(ctx)
-		if err != nil {
-			return nil, err
+	var ids []kafka.UUID
+	for _, t := range g.Topics {
+		if t.Topic == "" {
+			ids = append(ids, t.TopicID)
 		}
-		for _, t := range topics {
-			byID[t.TopicID] = cli.OrNull(t.Topic)
-		}
+	}
+	byID, err := c.admin.NamesOf(ctx, ids)
+	if err != nil {
+		return nil, err
 	}
 	return func(t kmsg.OffsetFetchResponseGroupTopic) string {
 		if t.Topic != "" {

@@ -3,6 +3,7 @@ package groups
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -239,17 +240,21 @@ func (c *groupsCommand) topicArguments(ctx context.Context) (all []cli.Partition
 	if wholeTopics == nil {
 		return lists.Distinct(all), nil, nil
 	}
-	topics, err := c.admin.Topics(ctx)
+	var firstPartitions []cli.Partition
+	for _, name := range wholeTopics {
+		firstPartitions = append(firstPartitions, cli.Partition{Topic: name})
+	}
+	topics, err := c.admin.TopicsOf(ctx, firstPartitions)
 	if err != nil {
 		return nil, nil, err
 	}
 	for _, name := range wholeTopics {
-		i := slices.IndexFunc(topics, func(t cli.Topic) bool { return t.Topic != nil && *t.Topic == name })
-		if i < 0 {
+		topic, exists := topics[name]
+		if !exists {
 			missing = append(missing, name)
 			continue
 		}
-		for _, p := range cli.Partitions(topics[i : i+1]) {
+		for _, p := range cli.Partitions([]cli.Topic{topic}) {
 			all = append(all, partitionKey(p))
 		}
 	}
@@ -275,23 +280,24 @@ func parseTopicArgument(argument string) (all []cli.Partition, err error) {
 // leaders returns a copy of partitions with their Leader fields set. A leader is -1 if the partition has none, and
 // noPartition if the partition does not exist. A missing topic is an error.
 func (c *client) leaders(ctx context.Context, partitions []cli.Partition) ([]cli.Partition, error) {
-	topics, err := c.admin.Topics(ctx)
+	topics, err := c.admin.TopicsOf(ctx, partitions)
 	if err != nil {
 		return nil, runtimeFailure(cli.ExecutionFailure(err))
 	}
+	leaders := map[cli.Partition]int32{}
+	for _, p := range cli.Partitions(slices.Collect(maps.Values(topics))) {
+		leaders[partitionKey(p)] = p.Leader
+	}
 	withLeaders := slices.Clone(partitions)
 	for i, p := range withLeaders {
-		k := slices.IndexFunc(topics, func(t cli.Topic) bool { return t.Topic != nil && *t.Topic == p.Topic })
-		if k < 0 {
+		if _, exists := topics[p.Topic]; !exists {
 			c.env.Advise("there is no topic %q", p.Topic)
 			c.admin.SuggestTopic(ctx, p.Topic)
 			return nil, runtimeFailure(cli.ExecutionFailure(cli.APIFailure(cli.CodeUnknownTopic, nil)))
 		}
 		withLeaders[i].Leader = noPartition
-		for _, known := range topics[k].Partitions {
-			if known.Partition == p.ID {
-				withLeaders[i].Leader = known.Leader
-			}
+		if leader, exists := leaders[partitionKey(p)]; exists {
+			withLeaders[i].Leader = leader
 		}
 	}
 	return withLeaders, nil
@@ -526,13 +532,13 @@ func (c *groupsCommand) fromPlan(ctx context.Context, id string, withLeaders []c
 
 // setOffsets commits offsets on behalf of an inactive group.
 func (c *client) setOffsets(ctx context.Context, id string, offsets []targetOffset) error {
-	topics, err := c.admin.Topics(ctx)
+	partitions := make([]cli.Partition, len(offsets))
+	for i, o := range offsets {
+		partitions[i] = o.Partition
+	}
+	topics, err := c.admin.TopicsOf(ctx, partitions)
 	if err != nil {
 		return err
-	}
-	ids := map[string][16]byte{}
-	for _, t := range topics {
-		ids[cli.OrNull(t.Topic)] = t.TopicID
 	}
 	request := kmsg.NewPtrOffsetCommitRequest()
 	request.Group, request.Generation = id, -1
@@ -540,7 +546,7 @@ func (c *client) setOffsets(ctx context.Context, id string, offsets []targetOffs
 		i := slices.IndexFunc(request.Topics, func(t kmsg.OffsetCommitRequestTopic) bool { return t.Topic == o.Topic })
 		if i < 0 {
 			t := kmsg.NewOffsetCommitRequestTopic()
-			t.Topic, t.TopicID = o.Topic, ids[o.Topic]
+			t.Topic, t.TopicID = o.Topic, topics[o.Topic].TopicID
 			request.Topics = append(request.Topics, t)
 			i = len(request.Topics) - 1
 		}
