@@ -16,7 +16,7 @@ import (
 type Span struct {
 	From, To  int64     // the offsets [From, To); both may lie inside a batch
 	Isolation Isolation // ReadCommitted sets Batch.Aborted, but does not lower To
-	// ReadAhead is the number of bytes to read at once. With 0, the body of a batch is read only if it is used.
+	// ReadAhead is the most bytes to read at once. With 0, the body of a batch is read only if it is used.
 	ReadAhead int
 	// SkipDeleted makes the iteration skip forward to the log start offset instead of failing on deleted offsets.
 	SkipDeleted bool
@@ -31,11 +31,17 @@ type Batch struct {
 	segment int64 // base offset of the segment that holds the batch
 	scanner *record.Scanner
 	memory  record.Memory // see Options.BatchMemory
-	yielded int           // bytes yielded so far, up to maxGrownReadBytes; the next read is at least as large
+	yielded int64         // bytes yielded so far
 }
 
 // The reads of an iteration grow with its progress up to maxGrownReadBytes, because each one searches the indexes.
 const maxGrownReadBytes = 64 << 10
+
+// The read-ahead starts small and grows with the bytes yielded, because a caller may stop after the first record.
+const (
+	firstReadAheadBytes = 4 << 10
+	readAheadGrowth     = 4
+)
 
 // Batches yields the batches that overlap a span, markers and aborted ones included. An error from [Reader.Read] or ctx
 // ends the iteration. After corruption, the caller may start again at [Reader.AfterCorruption].
@@ -66,15 +72,16 @@ func (r *Reader) yieldSlice(b *Batch, yield func(*Batch, error) bool) (more bool
 	start := s.From
 	end := r.EndOffset()
 	upTo := min(end, r.SegmentEnd(s.To-1)) // corruption in a later segment does not concern the span
-	slice, err := r.Read(start, ReadOptions{
-		MaxBytes: max(s.ReadAhead, b.yielded, 1), MinOneBatch: true, UpTo: upTo, Isolation: s.Isolation})
+	ahead := int(min(int64(s.ReadAhead), max(readAheadGrowth*b.yielded, firstReadAheadBytes)))
+	maxBytes := max(ahead, int(min(b.yielded, maxGrownReadBytes)), 1)
+	slice, err := r.Read(start, ReadOptions{MaxBytes: maxBytes, MinOneBatch: true, UpTo: upTo, Isolation: s.Isolation})
 	if err != nil {
 		return false, err
 	}
 	defer slice.Release()
 	b.segment = slice.SegmentBase
 	b.scanner.Reset(slice.File, slice.Pos, slice.Pos+int64(slice.SizeBytes))
-	if err := b.scanner.Prefetch(s.ReadAhead); err != nil {
+	if err := b.scanner.Prefetch(ahead); err != nil {
 		return false, err
 	}
 	for s.From < s.To && b.scanner.Next() {
@@ -88,7 +95,7 @@ func (r *Reader) yieldSlice(b *Batch, yield func(*Batch, error) bool) (more bool
 			return false, nil
 		}
 		s.From = max(s.From, b.NextOffset())
-		b.yielded = min(b.yielded+int(b.SizeBytes), maxGrownReadBytes)
+		b.yielded += int64(b.SizeBytes)
 	}
 	if s.From == start {
 		return false, wrapCorruption(b.scanner.Err())
