@@ -4,6 +4,7 @@
 package printable
 
 import (
+	"encoding/binary"
 	"fmt"
 	"io"
 	"strings"
@@ -55,6 +56,9 @@ type Writer struct {
 
 // Write escapes p and writes it to Out in a single call.
 func (w *Writer) Write(p []byte) (int, error) {
+	if w.partial == "" && isPlain(p) {
+		return w.Out.Write(p)
+	}
 	text := w.partial + string(p)
 	end := len(text)
 	for at := end - 1; at >= 0 && at > len(text)-utf8.UTFMax; at-- {
@@ -67,4 +71,28 @@ func (w *Writer) Write(p []byte) (int, error) {
 		return 0, err
 	}
 	return len(p), nil
+}
+
+// isPlain reports whether p has only printable ASCII, tabs and newlines. It tests eight bytes at once, because all the
+// output of a command passes through it.
+func isPlain(p []byte) bool {
+	const ones, highBits = 0x0101010101010101, 0x8080808080808080
+	for len(p) > 0 {
+		if len(p) >= 8 {
+			// A byte below ' ' borrows, and one above '~' has or reaches the high bit.
+			word := binary.LittleEndian.Uint64(p)
+			if ((word-' '*ones)|(word+ones)|word)&highBits == 0 {
+				p = p[8:]
+				continue
+			}
+		}
+		n := min(len(p), 8)
+		for _, c := range p[:n] {
+			if (c < ' ' || c > '~') && c != '\t' && c != '\n' {
+				return false
+			}
+		}
+		p = p[n:]
+	}
+	return true
 }

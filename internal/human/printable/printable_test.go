@@ -36,3 +36,16 @@ func TestWriterJoinsCharactersAcrossWrites(t *testing.T) {
 		}
 	}
 }
+
+func TestWriterEscapesEachByteAtEachPosition(t *testing.T) {
+	for c := range 256 {
+		for at := range 18 {
+			text := []byte("~ plain and ~ text ~\n")
+			text[at] = byte(c)
+			var got strings.Builder
+			if _, err := (&Writer{Out: &got}).Write(text); err != nil || got.String() != Except(string(text), "\t\n") {
+				t.Fatalf("%q became %q (%v)", text, got.String(), err)
+			}
+		}
+	}
+}

@@ -3,28 +3,10 @@ package inspect
 import (
 	"bytes"
 	"context"
-	"encoding/base64"
-	"encoding/json"
-	"unicode/utf8"
 
 	"tidemark/internal/storage/commitlog"
 	"tidemark/record"
 )
-
-// Text holds a key, value or header. In JSON, valid UTF-8 becomes a string, other bytes become {"base64": "…"}, and nil
-// becomes null.
-type Text []byte
-
-// MarshalJSON writes a string, an object or null.
-func (t Text) MarshalJSON() ([]byte, error) {
-	switch {
-	case t == nil:
-		return []byte("null"), nil
-	case utf8.Valid(t):
-		return json.Marshal(string(t))
-	}
-	return json.Marshal(map[string]string{"base64": base64.StdEncoding.EncodeToString(t)})
-}
 
 // Header is one header of a record.
 type Header struct {

@@ -2,110 +2,104 @@ package logcmd
 
 import (
 	"bytes"
-	"encoding/base64"
-	"encoding/json"
 	"slices"
-	"unicode/utf8"
+	"strconv"
 
 	"tidemark/cmd/internal/output/console"
 	"tidemark/internal/offline/inspect"
+	"tidemark/internal/offline/schemas"
+	"tidemark/internal/offline/target"
 )
 
-// catLine is a record with its partition, as JSON.
-type catLine struct {
+// catPartition holds the fields that precede those of the record in a line of JSON.
+type catPartition struct {
 	Type      string `json:"type"` // "record"
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	inspect.DecodedRecord
 }
 
-// jsonChunkBytes limits the record data that encoding/json gets at a time, because it makes several copies.
-const jsonChunkBytes = 32 << 10
+// jsonFormat returns a format that writes the same bytes as encoding/json does for the fields of catPartition and of
+// the record, without its reflection and its second pass over each value.
+func jsonFormat(t target.Target) inspect.Format {
+	head, _ := appendJSON(nil, catPartition{"record", t.Topic, t.Partition}) // strings and numbers cannot fail
+	head = bytes.TrimSuffix(head, []byte("}"))
+	return func(out []byte, r *inspect.DecodedRecord) ([]byte, error) {
+		tail, err := appendDecoded(nil, `,"decodedKey":`, r.DecodedKey)
+		if err == nil {
+			tail, err = appendDecoded(tail, `,"decodedValue":`, r.DecodedValue)
+		}
+		if err != nil {
+			return out, err
+		}
+		out = growForLargeRecord(out, &r.Record, len(head)+len(tail))
+		out = appendRecordFields(append(out, head...), &r.Record)
+		if r.Aborted {
+			out = append(out, `,"aborted":true`...)
+		}
+		return append(append(out, tail...), "}\n"...), nil
+	}
+}
 
-func (l catLine) appendJSON(out []byte) ([]byte, error) {
-	size := len(l.Key) + len(l.Value)
-	for _, h := range l.Headers {
-		size += len(h.Key) + len(h.Value)
+func appendRecordFields(out []byte, r *inspect.Record) []byte {
+	out = strconv.AppendInt(append(out, `,"offset":`...), r.Offset, 10)
+	out = strconv.AppendInt(append(out, `,"timestamp":`...), r.Timestamp, 10)
+	out = appendName(append(out, `,"timestampType":`...), r.TimestampType)
+	out = appendKeyAndValue(append(out, ','), r.Key, r.Value)
+	separator := `,"headers":[{`
+	for _, h := range r.Headers {
+		out = appendKeyAndValue(append(out, separator...), h.Key, h.Value)
+		separator = "},{"
 	}
-	if size > jsonChunkBytes {
-		return l.appendLargeJSON(out)
+	if len(r.Headers) > 0 {
+		out = append(out, "}]"...)
 	}
+	out = strconv.AppendInt(append(out, `,"leaderEpoch":`...), int64(r.LeaderEpoch), 10)
+	out = strconv.AppendInt(append(out, `,"producerId":`...), r.ProducerID, 10)
+	if r.Control != "" {
+		out = appendName(append(out, `,"control":`...), r.Control)
+	}
+	if r.Transactional {
+		out = append(out, `,"transactional":true`...)
+	}
+	return out
+}
+
+// appendName appends the name of a constant, which needs no escapes.
+func appendName(out []byte, name string) []byte {
+	return append(append(append(out, '"'), name...), '"')
+}
+
+func appendKeyAndValue(out []byte, key, value inspect.Text) []byte {
+	out = key.AppendJSON(append(out, `"key":`...))
+	return value.AppendJSON(append(out, `,"value":`...))
+}
+
+func appendDecoded(out []byte, field string, d *schemas.Decoded) ([]byte, error) {
+	if d == nil {
+		return out, nil
+	}
+	return appendJSON(append(out, field...), d)
+}
+
+func appendJSON(out []byte, v any) ([]byte, error) {
 	b := bytes.NewBuffer(out)
-	err := console.WriteJSON(b, l)
-	return b.Bytes(), err
+	err := console.WriteJSON(b, v)
+	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), err
 }
 
-// appendLargeJSON encodes the record with null in place of each key and value, including those of the headers, and then
-// fills them in. A first pass measures the result, so that out grows only once.
-func (l catLine) appendLargeJSON(out []byte) ([]byte, error) {
-	pairs := append([]inspect.Header{{Key: l.Key, Value: l.Value}}, l.Headers...)
-	l.Key, l.Value, l.Headers = nil, nil, make([]inspect.Header, len(l.Headers))
-	var template bytes.Buffer
-	if err := console.WriteJSON(&template, l); err != nil {
-		return out, err
+// growForLargeRecord measures a large record first, because growing out in steps would allocate several times its size.
+func growForLargeRecord(out []byte, r *inspect.Record, otherBytes int) []byte {
+	const largeBytes, maxFieldBytes = 32 << 10, 512
+	stored := len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		stored += len(h.Key) + len(h.Value)
 	}
-	parts := bytes.SplitN(template.Bytes(), []byte(`"key":null,"value":null`), len(pairs)+1)
-	fill := func(w jsonSink) {
-		for i, pair := range pairs {
-			w(parts[i])
-			w([]byte(`"key":`))
-			w.text(pair.Key)
-			w([]byte(`,"value":`))
-			w.text(pair.Value)
-		}
-		w(parts[len(pairs)])
+	if stored < largeBytes {
+		return out
 	}
-	size := 0
-	fill(func(p []byte) { size += len(p) })
-	out = slices.Grow(out, size)
-	fill(func(p []byte) { out = append(out, p...) })
-	return out, nil
-}
-
-// jsonSink receives JSON in pieces. It cannot fail.
-type jsonSink func([]byte)
-
-func (w jsonSink) Write(p []byte) (int, error) {
-	w(p)
-	return len(p), nil
-}
-
-// text writes the same bytes as [inspect.Text.MarshalJSON].
-func (w jsonSink) text(t inspect.Text) {
-	switch {
-	case t == nil:
-		w([]byte("null"))
-	case utf8.Valid(t):
-		w([]byte(`"`))
-		w.escape(t)
-		w([]byte(`"`))
-	default:
-		w([]byte(`{"base64":"`))
-		encoder := base64.NewEncoder(base64.StdEncoding, w)
-		_, _ = encoder.Write(t)
-		_ = encoder.Close()
-		w([]byte(`"}`))
+	size := otherBytes + maxFieldBytes + r.Key.MaxJSONSize() + r.Value.MaxJSONSize()
+	for _, h := range r.Headers {
+		size += len(`{"key":,"value":},`) + h.Key.MaxJSONSize() + h.Value.MaxJSONSize()
 	}
+	return slices.Grow(out, size)
 }
-
-// escape writes valid UTF-8 as the content of a JSON string.
-func (w jsonSink) escape(text []byte) {
-	var quoted bytes.Buffer
-	encoder := json.NewEncoder(&quoted)
-	for len(text) > 0 {
-		n := min(len(text), jsonChunkBytes)
-		for n < len(text) && !utf8.RuneStart(text[n]) {
-			n--
-		}
-		quoted.Reset()
-		_ = encoder.Encode(textChunk(text[:n])) // text always has an encoding
-		w(quoted.Bytes()[len(`"`) : quoted.Len()-len("\"\n")])
-		text = text[n:]
-	}
-}
-
-// textChunk is encoded as a string, without being copied into one.
-type textChunk []byte
-
-// MarshalText implements encoding.TextMarshaler.
-func (c textChunk) MarshalText() ([]byte, error) { return c, nil }

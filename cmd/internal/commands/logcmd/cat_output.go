@@ -37,13 +37,13 @@ func (o *options) recordOutput(a catOptions) io.Writer {
 
 func (c *catRun) recordFormat(t target.Target) inspect.Format {
 	a := &c.a
-	p := recordPrinter{target: t, zone: c.zone, headers: a.showHeaders}
+	p := recordPrinter{zone: c.zone, headers: a.showHeaders}
 	if len(c.targets) > 1 || c.live.incomplete || c.live.addedPartitions {
 		p.prefix = printable.Line(t.Name()) + "\t"
 	}
 	switch {
 	case c.JSON:
-		return p.json
+		return jsonFormat(t)
 	case a.format == "hex":
 		return p.hex
 	case a.format == "raw":
@@ -65,14 +65,9 @@ func (w *watchedWriter) Write(p []byte) (int, error) {
 
 // recordPrinter has an [inspect.Format] for each value of --format.
 type recordPrinter struct {
-	target  target.Target
 	prefix  string
 	zone    *time.Location
 	headers bool
-}
-
-func (p recordPrinter) json(out []byte, r *inspect.DecodedRecord) ([]byte, error) {
-	return catLine{"record", p.target.Topic, p.target.Partition, *r}.appendJSON(out)
 }
 
 func (recordPrinter) raw(out []byte, r *inspect.DecodedRecord) ([]byte, error) {

@@ -2,6 +2,7 @@ package logcmd
 
 import (
 	"bytes"
+	"reflect"
 	"runtime"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"tidemark/cmd/internal/output/console"
 	"tidemark/internal/offline/inspect"
 	"tidemark/internal/offline/schemas"
+	"tidemark/internal/offline/target"
 	"tidemark/test/harness/must"
 )
 
@@ -37,31 +39,55 @@ func TestRawValuesAndHeaders(t *testing.T) {
 	}
 }
 
-func TestLargeRecordsHaveTheSameJSON(t *testing.T) {
-	const placeholder = `"key":null,"value":null`
-	text := inspect.Text(strings.Repeat("é€😀<\u2028\\\x00\n"+placeholder, 5000))
-	texts := []inspect.Text{nil, {}, text, text[1:], inspect.Text(strings.Repeat("€", jsonChunkBytes))}
+func TestRecordsHaveTheJSONOfTheirStruct(t *testing.T) {
+	text := inspect.Text(strings.Repeat("é€😀<\u2028\\\x00\n\"", 5000))
+	texts := []inspect.Text{nil, {}, text, text[1:]}
+	decoded := &schemas.Decoded{JSON: []byte(`{"a": "<"}`), Warning: "<"}
+	full := inspect.DecodedRecord{Aborted: true, DecodedKey: decoded, DecodedValue: decoded, Record: inspect.Record{
+		Offset: 1, Timestamp: -1, TimestampType: "CreateTime", Key: text, Value: text, Headers: []inspect.Header{{}},
+		LeaderEpoch: 2, ProducerID: 3, Control: "COMMIT", Transactional: true}}
+	for _, fields := range []any{full, full.Record} {
+		for field, value := range reflect.ValueOf(fields).Fields() {
+			if value.IsZero() {
+				t.Errorf("the test does not set %s", field.Name)
+			}
+		}
+	}
+	records := []inspect.DecodedRecord{full}
 	for i, first := range texts {
 		for j, second := range texts {
-			line := catLine{Topic: placeholder}
-			line.Key, line.Value = first, second
-			line.Headers = []inspect.Header{{Key: second, Value: first}, {}}[:(i+j)%3]
-			line.DecodedValue = &schemas.Decoded{JSON: []byte("{" + placeholder + "}")}
-			want := bytes.NewBufferString("earlier\n")
-			must.Succeed(t, console.WriteJSON(want, line))
-			if !bytes.Equal(must.Value(line.appendJSON([]byte("earlier\n"))), want.Bytes()) {
-				t.Errorf("the JSON of texts %d and %d differs from that of encoding/json", i, j)
-			}
+			headers := []inspect.Header{{Key: second, Value: first}, {}}[:(i+j)%3]
+			records = append(records, inspect.DecodedRecord{Record: inspect.Record{Key: first, Value: second, Headers: headers}})
+		}
+	}
+	var at target.Target
+	at.Topic, at.Partition = `a"<`, 7
+	for i, r := range records {
+		want := bytes.NewBufferString("earlier\n")
+		must.Succeed(t, console.WriteJSON(want, struct {
+			catPartition
+			inspect.DecodedRecord
+		}{catPartition{"record", at.Topic, at.Partition}, r}))
+		if !bytes.Equal(must.Value(jsonFormat(at)([]byte("earlier\n"), &r)), want.Bytes()) {
+			t.Errorf("the JSON of record %d differs from that of encoding/json", i)
 		}
 	}
 }
 
+func TestJSONOfASmallRecordAllocatesNothing(t *testing.T) {
+	format, out := jsonFormat(target.Target{}), make([]byte, 0, 1024)
+	r := &inspect.DecodedRecord{Record: inspect.Record{Key: inspect.Text("\xff"), Value: inspect.Text(`{"a":1}`)}}
+	if n := testing.AllocsPerRun(10, func() { _, _ = format(out, r) }); n != 0 {
+		t.Errorf("%v allocations", n)
+	}
+}
+
 func TestJSONOfALargeRecordIsAllocatedOnce(t *testing.T) {
-	var line catLine
-	line.Value = bytes.Repeat([]byte{0xff}, 12<<20)
+	var r inspect.DecodedRecord
+	r.Key, r.Value = bytes.Repeat([]byte{'"'}, 4<<20), bytes.Repeat([]byte{0xff}, 12<<20)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	out := must.Value(line.appendJSON(nil))
+	out := must.Value(jsonFormat(target.Target{})(nil, &r))
 	runtime.ReadMemStats(&after)
 	// With the race detector, slices.Grow allocates twice.
 	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > uint64(len(out))*5/2 {
