@@ -16,7 +16,8 @@ import (
 
 // Replay feeds the batches of a log, in order, to a producer state.
 type Replay struct {
-	m *producerstate.Manager
+	m    *producerstate.Manager
+	next int64 // where Advance continues
 }
 
 // NewReplay starts a replay at an offset. If snapshot is true, it loads the snapshot at that offset, which must be
@@ -35,13 +36,14 @@ func NewReplay(fsys vfs.FS, dir string, tp kafka.TopicPartition, at int64, snaps
 		}
 	}
 	m.SetEndOffset(at)
-	return &Replay{m}, nil
+	return &Replay{m: m, next: at}, nil
 }
 
 // Batch replays one batch. The raw bytes in entry are needed only for a marker. If the batch ends a transaction, Batch
 // returns that transaction and, for an abort, its transaction index entry.
 func (r *Replay) Batch(h record.Header, entry []byte) (done *producerstate.CompletedTxn, aborted index.AbortedTxn,
 	err error) {
+	r.next = max(r.next, h.NextOffset())
 	if !h.HasProducerID() || h.Magic < 2 {
 		r.m.SetEndOffset(h.NextOffset())
 		return nil, aborted, nil
@@ -92,32 +94,44 @@ func ReplayTo(fsys vfs.FS, dir string, tp kafka.TopicPartition, start, end int64
 	if err != nil {
 		return nil, err
 	}
-	_, snapshotErr := ReadSnapshot(fsys, dir, start)
-	r, err := NewReplay(fsys, dir, tp, start, snapshotErr == nil)
+	r, err := ReplayFrom(fsys, dir, tp, start)
 	if err != nil {
 		return nil, err
 	}
-	c := NewCursor(fsys, listing.Segments(dir), Options{From: start, SkipDeleted: true, OnCorruption: onCorruption})
+	return r, r.Advance(fsys, listing.Segments(dir), end, onCorruption)
+}
+
+// ReplayFrom is like [NewReplay], and loads the snapshot at start if that is readable.
+func ReplayFrom(fsys vfs.FS, dir string, tp kafka.TopicPartition, start int64) (*Replay, error) {
+	_, snapshotErr := ReadSnapshot(fsys, dir, start)
+	return NewReplay(fsys, dir, tp, start, snapshotErr == nil)
+}
+
+// Advance replays the batches that follow those replayed so far, up to end. onCorruption is as in [Options].
+func (r *Replay) Advance(fsys vfs.FS, segments []Segment, end int64, onCorruption func(Corruption) error) error {
+	c := NewCursor(fsys, segments, Options{From: r.next, SkipDeleted: true, OnCorruption: onCorruption})
 	defer c.Close()
 	for c.Next() && c.Header().BaseOffset < end {
 		var entry []byte
 		if c.Header().IsControl() {
+			var err error
 			if entry, err = c.Batch(); err != nil {
-				return nil, err
+				return err
 			}
 			if !record.ValidCRC(entry) {
 				if err := c.reportCorruptMarker(); err != nil {
-					return nil, err
+					return err
 				}
 				continue
 			}
 		}
 		if _, _, err := r.Batch(c.Header(), entry); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	r.m.SetEndOffset(end)
-	return r, c.Err()
+	r.next = max(r.next, end)
+	return c.Err()
 }
 
 // reportCorruptMarker passes the current batch, whose checksum is wrong, to Options.OnCorruption.

@@ -71,7 +71,17 @@ func (l *logRepair) rebuild(view *logView, i int) (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if known && !l.r.Corrupt && len(l.removed)+len(l.patches) == 0 { // otherwise the preview differs from the files
+		l.p.replayed = replayedSegments{state: state, lastBase: l.r.Base}
+	}
 	return l.readRebuiltIndexes(fsys, known)
+}
+
+// replayedSegments is the producer state after the last segment whose indexes were rebuilt. The next rebuild continues
+// from it, so that a log without snapshots is replayed only once.
+type replayedSegments struct {
+	state    *rawlog.Replay // nil if there is none
+	lastBase int64
 }
 
 // producers returns the producer state at the start of the segment, and whether that state is known. If the snapshot is
@@ -90,6 +100,11 @@ func (l *logRepair) producers(i int) (*rawlog.Replay, bool, error) {
 	if !known || l.r.Compacted {
 		s, err := rawlog.NewReplay(l.p.fs, l.p.target.Dir, l.p.target.TopicPartition(), base, false)
 		return s, false, err
+	}
+	if earlier := l.p.replayed; earlier.state != nil && start <= earlier.lastBase && earlier.lastBase < base {
+		l.p.replayed = replayedSegments{} // the caller changes the state
+		err := earlier.state.Advance(l.p.fs, l.p.segments, base, rawlog.AlreadyReported)
+		return earlier.state, err == nil, err
 	}
 	s, err := rawlog.ReplayTo(l.p.fs, l.p.target.Dir, l.p.target.TopicPartition(), start, base, rawlog.AlreadyReported)
 	return s, err == nil, err

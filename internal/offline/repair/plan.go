@@ -24,8 +24,10 @@ type partitionPlan struct {
 	fixed      []bool // for each finding, whether a step fixes it
 	reports    []verify.SegmentReport
 	listing    *rawlog.Listing
+	segments   []rawlog.Segment // those of listing
 	steps      []step
 	settings   *target.Settings
+	replayed   replayedSegments
 	keepEpochs bool // the leader epoch checkpoint must not be rewritten
 	tiered     bool // a part of the log may be in remote storage
 }
@@ -75,6 +77,7 @@ func (p *partitionPlan) make() (err error) {
 	if p.listing, err = rawlog.ListDir(p.fs, p.target.Dir); err != nil {
 		return err
 	}
+	p.segments = p.listing.Segments(p.target.Dir)
 	p.keepEpochs = p.has(-1, verify.SegmentMissing) // rewriting the leader epochs would hide the loss
 	for i := range p.reports {
 		if p.has(p.reports[i].Base, verify.SegmentEmpty) {

@@ -17,13 +17,26 @@ import (
 	"tidemark/vfs"
 )
 
-// writeSnapshot rebuilds the snapshot at an offset, or removes it if the log ends before that offset.
-func writeSnapshot(fsys vfs.FS, t target.Target, start, at int64) error {
-	segments, err := t.ListSegments(fsys)
-	if err != nil {
-		return err
+// snapshotWriter rebuilds the snapshots of a partition in ascending order, with a single replay of the log.
+type snapshotWriter struct {
+	target   target.Target
+	start    int64            // where the replay begins
+	segments []rawlog.Segment // listed by the first write, because earlier steps change the log
+	replay   *rawlog.Replay
+}
+
+// write rebuilds the snapshot at an offset, or removes it if the log ends before that offset.
+func (w *snapshotWriter) write(fsys vfs.FS, at int64) (err error) {
+	t := w.target
+	if w.replay == nil {
+		if w.segments, err = t.ListSegments(fsys); err != nil {
+			return err
+		}
+		if w.replay, err = rawlog.ReplayFrom(fsys, t.Dir, t.TopicPartition(), w.start); err != nil {
+			return err
+		}
 	}
-	segments = segments[rawlog.SegmentFor(segments, at):]
+	segments := w.segments[rawlog.SegmentFor(w.segments, at):]
 	c := rawlog.NewCursor(fsys, segments, rawlog.Options{OnCorruption: rawlog.AlreadyReported})
 	defer c.Close()
 	end := int64(0)
@@ -37,11 +50,10 @@ func writeSnapshot(fsys vfs.FS, t target.Target, start, at int64) error {
 	if at > end && end > 0 {
 		return RemoveDurably(fsys, name)
 	}
-	r, err := rawlog.ReplayTo(fsys, t.Dir, t.TopicPartition(), start, at, rawlog.AlreadyReported)
-	if err != nil {
+	if err := w.replay.Advance(fsys, w.segments, at, rawlog.AlreadyReported); err != nil {
 		return fmt.Errorf("replay producers up to offset %d: %w", at, err)
 	}
-	return vfs.WriteFileAtomic(fsys, name, producerstate.EncodeSnapshot(r.Producers()))
+	return vfs.WriteFileAtomic(fsys, name, producerstate.EncodeSnapshot(w.replay.Producers()))
 }
 
 // planEpochs rebuilds the leader epochs from the batches. It skips tiered topics: Kafka finds remote segments by their
@@ -98,13 +110,14 @@ func (p *partitionPlan) planSnapshots() {
 	if !known {
 		return
 	}
+	writer := &snapshotWriter{target: p.target, start: start}
 	for _, at := range needed {
 		p.steps = append(p.steps, step{
 			action: Action{
 				File: p.path(producerstate.SnapshotName(at)), WriteBytes: 64 << 10,
 				What: fmt.Sprintf("rebuild the producer snapshot from the log, starting at offset %d", start),
 			},
-			do: func(fsys vfs.FS) error { return writeSnapshot(fsys, p.target, start, at) },
+			do: func(fsys vfs.FS) error { return writer.write(fsys, at) },
 		})
 	}
 	p.markFixed(func(f verify.Finding) bool {
