@@ -3,12 +3,14 @@ package dumplog
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
 	"tidemark/cmd/internal/cli/clitest"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/record"
+	"tidemark/test/harness/must"
 )
 
 func TestCorruptSegment(t *testing.T) {
@@ -45,4 +47,31 @@ func remoteMetadataArgs(t *testing.T) string {
 
 func TestRemoteMetadata(t *testing.T) {
 	clitest.Expect(t, Tool, remoteMetadataArgs(t), 0, "customMetadata=Optional.empty, state=DELETE_SEGMENT_FINISHED, ")
+}
+
+func TestFindingAnEntryKeepsNoHeaders(t *testing.T) {
+	const batches = 20_000
+	var data []byte
+	for offset := range int64(batches) {
+		o := record.DefaultBuilderOptions()
+		o.BaseOffset = offset
+		b := record.NewBuilder(o)
+		must.Succeed(t, b.Append(1000, nil, nil, nil))
+		data = append(data, b.Bytes()...)
+	}
+	name, size := filepath.Join(t.TempDir(), layout.FileName(0, layout.Log)), int64(len(data)/batches)
+	must.Succeed(t, os.WriteFile(name, data, 0o644))
+	log := must.Value(openLog(name, name))
+	defer log.close()
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for from := int64(0); from < batches; from += 100 {
+		if e, found, err := log.findFrom(from*size, from+50); !found || e.pos != (from+50)*size {
+			t.Fatalf("offset %d: %+v, %v", from+50, e, err)
+		}
+	}
+	runtime.ReadMemStats(&after)
+	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 10*batches {
+		t.Errorf("allocated %d bytes for %d batches", allocated, batches)
+	}
 }

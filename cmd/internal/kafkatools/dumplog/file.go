@@ -1,7 +1,6 @@
 package dumplog
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -26,20 +25,13 @@ const (
 // logFile reads a .log file like Kafka's FileRecords: it follows the length of each entry and stops at the first
 // incomplete one.
 type logFile struct {
-	name   string // file name for messages
-	file   *os.File
-	size   int64
-	walked map[int64]walk // cached results of entriesFrom, by start position
+	name       string // file name for messages
+	file       *os.File
+	size       int64
+	intactFrom int64 // a position from which the entries are readable up to the end; -1 if none is known
 
 	buffer    []byte // the bytes from bufferPos on
 	bufferPos int64
-}
-
-// walk is the result of reading entries from a position to the end of the file. err is the error that ended it early,
-// if any.
-type walk struct {
-	entries []logEntry
-	err     error
 }
 
 func openLog(name, shown string) (*logFile, error) {
@@ -51,7 +43,7 @@ func openLog(name, shown string) (*logFile, error) {
 	if err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
-	return &logFile{name: shown, file: file, size: info.Size(), walked: map[int64]walk{}}, nil
+	return &logFile{name: shown, file: file, size: info.Size(), intactFrom: -1}, nil
 }
 
 func (l *logFile) close() { _ = l.file.Close() } // the file is read-only
@@ -136,29 +128,42 @@ func (l *logFile) bytes(e logEntry, buf []byte) ([]byte, error) {
 	return buf, nil
 }
 
-// entriesFrom lists the entries from pos to the end of the file. Checking a time index calls it for every index entry,
-// so it reuses the rest of an earlier walk that passed through pos.
-func (l *logFile) entriesFrom(pos int64) ([]logEntry, error) {
-	byPos := func(e logEntry, pos int64) int { return cmp.Compare(e.pos, pos) }
-	for _, w := range l.walked {
-		if i, found := slices.BinarySearchFunc(w.entries, pos, byPos); found {
-			return w.entries[i:], w.err
-		}
-	}
+// findFrom returns the first entry from pos on that ends at or after an offset. As in Kafka, a corrupt entry anywhere
+// after pos is an error.
+func (l *logFile) findFrom(pos, offset int64) (entry logEntry, found bool, err error) {
 	end, err := l.sliceEnd(pos, math.MaxInt32)
 	if err != nil {
-		return nil, err
+		return entry, false, err
 	}
-	var w walk
-	for at := pos; ; {
-		e, ok, err := l.next(at, end)
-		if err != nil || !ok {
-			w.err = err
-			break
+	if err := l.checkFrom(pos, end); err != nil {
+		return entry, false, err
+	}
+	return l.scan(pos, end, func(e logEntry) bool { return e.head.LastOffset >= offset })
+}
+
+// checkFrom reads the entries from pos to end. Checking a time index calls it for every index entry, so it stops if an
+// earlier check has passed through pos.
+func (l *logFile) checkFrom(pos, end int64) (err error) {
+	var e logEntry
+	var found bool
+	if 0 <= l.intactFrom && l.intactFrom <= pos {
+		e, found, err = l.scan(l.intactFrom, end, func(e logEntry) bool { return e.pos >= pos })
+	}
+	if err == nil && (!found || e.pos != pos) {
+		_, _, err = l.scan(pos, end, func(logEntry) bool { return false })
+	}
+	if err == nil {
+		l.intactFrom = pos
+	}
+	return err
+}
+
+// scan returns the first entry between pos and end that matches.
+func (l *logFile) scan(pos, end int64, matches func(logEntry) bool) (entry logEntry, found bool, err error) {
+	for {
+		if entry, found, err = l.next(pos, end); !found || matches(entry) {
+			return entry, found, err
 		}
-		w.entries = append(w.entries, e)
-		at += int64(e.head.SizeBytes)
+		pos += int64(entry.head.SizeBytes)
 	}
-	l.walked[pos] = w
-	return w.entries, w.err
 }

@@ -269,20 +269,19 @@ func checkTimeIndex(x rawIndex) error {
 // timestamp must be the largest one in the batch, and greater than previous, the timestamp of the preceding entry.
 // Violations become findings, not errors.
 func (d *dumper) checkTime(log *logFile, index rawIndex, name string, timestamp, offset, previous int64) error {
-	entries, err := log.entriesFrom(index.lookUp(offset))
+	entry, exists, err := log.findFrom(index.lookUp(offset), offset)
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(entries, func(e logEntry) bool { return e.head.LastOffset >= offset })
-	if i < 0 || entries[i].head.LastOffset != offset {
+	if !exists || entry.head.LastOffset != offset {
 		found := int64(-1)
-		if i >= 0 {
-			found = entries[i].head.LastOffset
+		if exists {
+			found = entry.head.LastOffset
 		}
 		d.time.notFound = addFinding(d.time.notFound, name, [2]int64{offset, found})
 		return nil
 	}
-	largest, err := log.maxTimestamp(entries[i])
+	largest, err := log.maxTimestamp(entry)
 	if err != nil {
 		return err
 	}
