@@ -90,8 +90,7 @@ func (p *Producer) fitDeliveryTimeout() error {
 	return nil
 }
 
-// RequestOptions returns the options for a tool that builds its own batches and requests.
-func (p *Producer) RequestOptions() []kgo.Opt {
+func (p *Producer) requestOptions() []kgo.Opt {
 	acks := map[int16]kgo.Acks{-1: kgo.AllISRAcks(), 0: kgo.NoAck(), 1: kgo.LeaderAck()}[p.Acks]
 	options := append(p.connectionOptions(), kgo.RequiredAcks(acks)) // the library overwrites the acks of any request
 	if !p.Idempotent {
@@ -102,18 +101,18 @@ func (p *Producer) RequestOptions() []kgo.Opt {
 
 // The client library's minimum batch size and the allowance for request overhead, in bytes.
 const (
-	smallestBatch = 512
+	SmallestBatch = 512
 	requestHeader = 1024
 )
 
-// Options returns the options for a tool that lets the library batch its records. The tool applies max.block.ms.
+// Options returns the options for the library's producer. The tool applies max.block.ms.
 func (p *Producer) Options() []kgo.Opt {
 	headerBytes := int64(requestHeader + len(p.Text("transactional.id")))
-	requestBytes := p.clamp("max.request.size", 0, maxFrameBytes-headerBytes-smallestBatch)
-	options := append(p.RequestOptions(),
+	requestBytes := p.clamp("max.request.size", 0, maxFrameBytes-headerBytes-SmallestBatch)
+	options := append(p.requestOptions(),
 		kgo.ProducerLinger(p.clampMillis("linger.ms", 0, time.Minute)),
 		kgo.MaxBufferedBytes(int(p.Int("buffer.memory"))), kgo.MaxBufferedRecords(math.MaxInt32),
-		kgo.BrokerMaxWriteBytes(int32(requestBytes+headerBytes+smallestBatch)), p.BatchLimit(int(requestBytes)),
+		kgo.BrokerMaxWriteBytes(int32(requestBytes+headerBytes+SmallestBatch)), p.BatchLimit(int(requestBytes)),
 		kgo.ProduceRequestTimeout(max(p.Millis("request.timeout.ms"), minTimeout)),
 		kgo.RecordDeliveryTimeout(p.clampMillis("delivery.timeout.ms", time.Second, forever)),
 		kgo.RecordRetries(int(p.Int("retries"))), kgo.RecordPartitioner(p.partitioner()),
@@ -131,11 +130,18 @@ func (p *Producer) Options() []kgo.Opt {
 	return options
 }
 
+// RetryPause returns an option that makes the library wait for retry.backoff.ms after an error code. It retries such a
+// batch with its next metadata, and not after its backoff.
+func (p *Producer) RetryPause() kgo.Opt {
+	maxAge := p.clampMillis("metadata.max.age.ms", minMetadataAge, time.Hour)
+	return kgo.MetadataMinAge(p.clampMillis("retry.backoff.ms", minMetadataAge, maxAge))
+}
+
 // BatchLimit returns an option that keeps batches to batch.size, or to the size of a batch with the tool's largest
 // record if that is more. The library rejects a record above the limit, so Options allows up to max.request.size.
 func (p *Producer) BatchLimit(largest int) kgo.Opt {
 	limit := min(max(p.Int("batch.size"), int64(largest)), p.Int("max.request.size"), maxFrameBytes)
-	return kgo.ProducerBatchMaxBytes(int32(max(limit, smallestBatch)))
+	return kgo.ProducerBatchMaxBytes(int32(max(limit, SmallestBatch)))
 }
 
 func (p *Producer) partitioner() kgo.Partitioner {
@@ -146,8 +152,8 @@ func (p *Producer) partitioner() kgo.Partitioner {
 		p.Bool("partitioner.adaptive.partitioning.enable"), !p.Bool("partitioner.ignore.keys"), nil)
 }
 
-// CompressionLevel returns the compression level on Kafka's scale, or 0 if none was given.
-func (p *Producer) CompressionLevel() int {
+// compressionLevel returns the compression level on Kafka's scale, or 0 if none was given.
+func (p *Producer) compressionLevel() int {
 	key := "compression." + p.Text("compression.type") + ".level"
 	if _, known := p.values[key]; !known || !p.Has(key) {
 		return 0
@@ -159,7 +165,7 @@ func (p *Producer) CompressionLevel() int {
 // scales of their own.
 func (p *Producer) codec() kgo.CompressionCodec {
 	const lz4Fast = 9 // in Kafka, this level selects the fast compressor
-	name, level := p.Text("compression.type"), p.CompressionLevel()
+	name, level := p.Text("compression.type"), p.compressionLevel()
 	codec := map[string]kgo.CompressionCodec{"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(),
 		"snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression()}[name]
 	switch {

@@ -119,8 +119,9 @@ func produceLines(ctx context.Context, env *cli.Env, o *producerOptions, args []
 	if err != nil {
 		return err
 	}
-	defer s.client.Close()
+	defer s.close()
 	s.sync = o.sync.Has()
+	reader.maxLineBytes = s.maxRequestBytes + lineSlackBytes
 	if err := s.sendAll(ctx, reader); err != nil {
 		return err
 	}

@@ -51,7 +51,7 @@ func (l *latencyRun) run(ctx context.Context) error {
 	if l.producer, err = openSender(l.env, producerSettings, l.topic); err != nil {
 		return err
 	}
-	defer l.producer.client.Close()
+	defer l.producer.close()
 	l.producer.sync = true
 	if err := l.startAtEnd(ctx); err != nil {
 		return err

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"time"
 
@@ -21,47 +20,42 @@ import (
 
 const (
 	producerLogger     = "org.apache.kafka.clients.producer.internals.ErrorLoggingCallback"
-	recordOverheadMax  = 21 // maximum framing bytes per record
-	lineQueue          = 256
+	recordOverheadMax  = 21      // maximum framing bytes per record
+	maxPendingBytes    = 4 << 20 // enough to keep the library's pipeline full for many round trips
+	chunkQueue         = 64      // chunks of input that wait for the sender
 	classKafkaTimeout  = "org.apache.kafka.common.errors.TimeoutException"
 	classRecordTooLong = "org.apache.kafka.common.errors.RecordTooLargeException"
 )
 
-// sender collects records into one open batch per partition. It sends one request at a time, which keeps each partition
-// in order. Its batches look like those of Kafka's producer: up to batch.size, compressed as configured, and with
-// producer id and sequence if idempotent. It is not safe for concurrent use.
+// sender collects records, and hands them to the client library when they fill a batch or have lingered. It is not safe
+// for concurrent use.
 type sender struct {
-	conf        *clientconf.Producer
-	env         *cli.Env
-	client      *kgo.Client
-	topic       string
-	clientID    string
-	sync        bool // send each record at once, and return its failure
-	partitioner kgo.TopicPartitioner
-	meta        topicMeta
-	open        map[int32]*openBatch
-	firstOpen   time.Time // when the oldest open batch began
-	identity    producerIdentity
-	builder     record.Builder
-	invalid     int          // records rejected because the topic's name is invalid
-	denied      *cli.Failure // an authentication or authorization failure, which fails every record
-	failed      int64        // records that were not delivered
-	advised     bool         // the hint for a rejection was printed
-	buffered    int64        // bytes in the open batches
-	stickyBytes int64        // bytes sent since records without a key last changed their partition
+	conf     *clientconf.Producer
+	env      *cli.Env
+	client   *kgo.Client // for the requests that the library's producer does not make
+	topic    string
+	clientID string
+	sync     bool // send each record at once, and return its failure
+	meta     topicMeta
+	invalid  int          // records rejected because the topic's name is invalid
+	denied   *cli.Failure // an authentication or authorization failure, which fails every record
+	failed   int64        // records that were not delivered
+	advised  bool         // the hint for a rejection was printed
+
+	open         func(...kgo.Opt) (*kgo.Client, error)
+	small, large *batcher // nil until needed; see batcherFor
+
+	pending      []timedRecord
+	pendingBytes int64     // an upper bound for the size of pending in a batch
+	firstPending time.Time // when the oldest pending record was added
 
 	// outcome, if set, is called for every record with its position or its failure.
 	outcome func(timedRecord, position, *cli.Failure)
 
 	// Cached settings, which are needed for every record.
-	batchSize, maxRequestBytes, memory int64
-	linger, metadataAge                time.Duration
-}
-
-// openBatch holds the unsent records of one partition.
-type openBatch struct {
-	records []timedRecord
-	bytes   int
+	batchSize, maxRequestBytes, memory, pendingLimit int64
+	linger, deliveryTimeout                          time.Duration
+	transactional                                    bool
 }
 
 type timedRecord struct {
@@ -75,33 +69,50 @@ type position struct {
 	offset    int64
 }
 
-// openSender returns a sender with a client of its own, which the caller closes.
+// openSender returns a sender with clients of its own. The caller closes it.
 func openSender(env *cli.Env, settings cli.Properties, topic string) (*sender, error) {
-	// The sender waits for each response, so it has no queues that a partitioner could adapt to.
-	conf, err := clientconf.NewProducer(env, settings, "partitioner.adaptive.partitioning.enable")
+	conf, err := clientconf.NewProducer(env, settings)
 	if err != nil {
 		return nil, err
 	}
-	client, err := cli.NewClient(env, cli.Producer, settings, append(conf.RequestOptions(), kgo.RequestRetries(0))...)
+	env = env.ForCluster()
+	options := append(conf.Options(), conf.RetryPause())
+	if !conf.Idempotent { // otherwise a batch could be appended after an earlier one has failed
+		options = append(options, kgo.MaxProduceRequestsInflightPerBroker(1))
+	}
+	open := func(more ...kgo.Opt) (*kgo.Client, error) {
+		return cli.NewClient(env, cli.Producer, settings, slices.Concat(options, more)...)
+	}
+	client, err := open(kgo.RequestRetries(0))
 	if err != nil {
 		return nil, err
 	}
-	return newSender(env, conf, client, topic), nil
+	s := newSender(env, conf, client, topic)
+	s.open = open
+	return s, nil
 }
 
 func newSender(env *cli.Env, conf *clientconf.Producer, client *kgo.Client, topic string) *sender {
-	partitioner := kgo.StickyKeyPartitioner(nil)
-	if conf.RoundRobin {
-		partitioner = kgo.RoundRobinPartitioner()
-	}
 	s := &sender{
 		conf: conf, env: env, client: client, topic: topic, clientID: conf.Text("client.id"),
-		partitioner: partitioner.ForTopic(topic), open: map[int32]*openBatch{},
 		batchSize: conf.Int("batch.size"), maxRequestBytes: conf.Int("max.request.size"),
-		memory: conf.Int("buffer.memory"), linger: conf.Millis("linger.ms"), metadataAge: conf.Millis("metadata.max.age.ms"),
+		memory: conf.Int("buffer.memory"), linger: conf.Millis("linger.ms"),
+		deliveryTimeout: conf.Millis("delivery.timeout.ms"), transactional: conf.Has("transactional.id"),
 	}
-	s.identity.forget()
+	s.pendingLimit = min(s.memory, max(maxPendingBytes, s.batchSize))
+	if s.batchSize < clientconf.SmallestBatch { // the library cannot keep to this size
+		s.pendingLimit = min(s.memory, s.batchSize)
+	}
 	return s
+}
+
+func (s *sender) close() {
+	s.client.Close()
+	for _, b := range []*batcher{s.small, s.large} {
+		if b != nil && !b.isClosed() {
+			b.client.Close()
+		}
+	}
 }
 
 // stopGrace is how long the records that were read before a signal may take to reach the broker.
@@ -129,50 +140,62 @@ func (s *sender) sendAll(ctx context.Context, reader *lineReader) error {
 	sendCtx, cancel := withGrace(ctx)
 	defer cancel()
 	defer s.flush(sendCtx)
-	type read struct {
-		record *inputRecord
-		err    error
-	}
-	lines := make(chan read, lineQueue)
-	go func() {
-		for {
-			input, err := reader.next()
-			select {
-			case lines <- read{input, err}:
-			case <-ctx.Done():
-				return
-			}
-			if err != nil {
-				return
-			}
-		}
-	}()
+	chunks := make(chan inputChunk, chunkQueue)
+	go reader.readChunks(ctx, chunks)
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-s.lingerOver():
 			s.flush(sendCtx)
-		case line := <-lines:
-			if errors.Is(line.err, io.EOF) {
+		case chunk := <-chunks:
+			if err := s.sendChunk(ctx, sendCtx, chunk); errors.Is(err, io.EOF) {
 				return nil
-			}
-			if line.err != nil {
-				return line.err
-			}
-			if err := s.send(sendCtx, *line.record); err != nil {
+			} else if err != nil {
 				return err
+			}
+			if len(chunks) == 0 && s.pendingBytes >= s.batchSize {
+				s.flush(sendCtx)
 			}
 		}
 	}
 }
 
-// lingerOver fires when the oldest open batch has waited long enough.
+// sendChunk adds the records of a chunk until ctx ends, and then returns the error that ends the input.
+func (s *sender) sendChunk(ctx, sendCtx context.Context, chunk inputChunk) error {
+	now := s.env.Now().UnixMilli()
+	for _, r := range chunk.records {
+		if ctx.Err() != nil {
+			return nil
+		}
+		if err := s.add(sendCtx, timedRecord{r, now}); err != nil {
+			return err
+		}
+		if s.sync {
+			now = s.env.Now().UnixMilli()
+		}
+	}
+	long, ok := errors.AsType[*longLineError](chunk.err)
+	if !ok {
+		return chunk.err
+	}
+	f := cli.Fail(classRecordTooLong, "%s, which is larger than %d, the value of the max.request.size configuration.",
+		long, s.maxRequestBytes)
+	if s.sync {
+		return cli.ExecutionFailure(f)
+	}
+	s.failed++
+	s.env.Log("ERROR", producerLogger, fmt.Sprintf("Error when sending message to topic %s with error:", s.topic))
+	fmt.Fprint(s.env.Stderr, f.Trace())
+	return nil
+}
+
+// lingerOver fires when the oldest pending record has waited long enough.
 func (s *sender) lingerOver() <-chan time.Time {
-	if len(s.open) == 0 {
+	if len(s.pending) == 0 {
 		return nil
 	}
-	return time.After(time.Until(s.firstOpen.Add(s.linger)))
+	return time.After(time.Until(s.firstPending.Add(s.linger)))
 }
 
 // send adds a record with the current time.
@@ -180,59 +203,31 @@ func (s *sender) send(ctx context.Context, r inputRecord) error {
 	return s.add(ctx, timedRecord{r, s.env.Now().UnixMilli()})
 }
 
-// add appends a record to the batch of its partition. If the record does not fit, that batch is sent first. The batch
-// is sent at once if it is then full, or if the producer does not linger.
-//
-// Records without a key stay on one partition until about batch.size bytes have gone there, as with Kafka's sticky
-// partitioner.
-func (s *sender) add(ctx context.Context, timed timedRecord) error {
-	r := timed.inputRecord
-	if f := s.tooLarge(timed); f != nil {
-		return s.reportFailed(timed, f)
+// add queues a record for the next flush. If the record does not fit, the earlier ones are sent first.
+func (s *sender) add(ctx context.Context, r timedRecord) error {
+	if f := s.tooLarge(r); f != nil {
+		return s.reportFailed(r, f)
 	}
 	if f := s.ensureMetadata(ctx); f != nil {
-		return s.reportFailed(timed, f)
+		return s.reportFailed(r, f)
 	}
-	if s.conf.Bool("partitioner.ignore.keys") {
-		r.key = nil // r only picks the partition from here on
-	}
-	if s.keyless(r) && len(s.open) == 0 && s.stickyBytes >= s.batchSize {
-		s.changePartition()
-	}
-	partition := s.partition(r)
-	if s.conf.Has("transactional.id") {
+	if s.transactional {
+		partition := kgo.StickyKeyPartitioner(nil).ForTopic(s.topic).Partition(&kgo.Record{Key: r.key}, len(s.meta.leaders))
 		return cli.Fail("java.lang.IllegalStateException", "Cannot add partition %s-%d to transaction before completing "+
 			"a call to initTransactions", s.topic, partition)
 	}
-	if s.buffered+int64(timed.maxSize()) > s.memory {
+	if s.sync {
+		return s.deliver(ctx, []timedRecord{r})
+	}
+	size := r.maxSizeInBatch()
+	if s.pendingBytes+size > s.pendingLimit {
 		s.flush(ctx)
 	}
-	batch := s.open[partition]
-	size := timed.size(batch)
-	if batch != nil && int64(batch.bytes+size) > s.batchSize {
-		if err := s.finish(ctx, partition); err != nil {
-			return err
-		}
-		if s.keyless(r) {
-			s.changePartition()
-			partition = s.partition(r)
-		}
-		batch = s.open[partition]
-		size = timed.size(batch)
+	if len(s.pending) == 0 {
+		s.firstPending, s.pendingBytes = time.Now(), record.HeaderSize
 	}
-	if batch == nil {
-		batch = &openBatch{bytes: record.HeaderSize}
-		if len(s.open) == 0 {
-			s.firstOpen = time.Now()
-		}
-		s.open[partition] = batch
-	}
-	batch.records = append(batch.records, timed)
-	batch.bytes += size
-	s.buffered += int64(size)
-	if s.sync || int64(batch.bytes) >= s.batchSize || s.linger == 0 {
-		return s.finish(ctx, partition)
-	}
+	s.pending = append(s.pending, r)
+	s.pendingBytes += size
 	return nil
 }
 
@@ -248,50 +243,20 @@ func (s *sender) tooLarge(r timedRecord) *cli.Failure {
 	return nil
 }
 
-// keyless reports whether the sticky partitioner chooses the partition of r. It is false for the round-robin
-// partitioner, which has no OnNewBatch method.
-func (s *sender) keyless(r inputRecord) bool {
-	_, ok := s.partitioner.(interface{ OnNewBatch() })
-	return ok && r.key == nil
-}
-
-func (s *sender) changePartition() {
-	s.partitioner.(interface{ OnNewBatch() }).OnNewBatch()
-	s.stickyBytes = 0
-}
-
-func (s *sender) partition(r inputRecord) int32 {
-	ids := s.meta.ids
-	return ids[s.partitioner.Partition(&kgo.Record{Topic: s.topic, Key: r.key, Value: r.value}, len(ids))]
-}
-
-// flush sends all open batches and logs any errors.
+// flush sends the pending records and logs any errors.
 func (s *sender) flush(ctx context.Context) {
-	for _, partition := range slices.Sorted(maps.Keys(s.open)) {
-		_ = s.finish(ctx, partition) // fails only with --sync, which leaves no open batches
-	}
+	_ = s.deliver(ctx, s.pending) // fails only with --sync, which leaves no records pending
+	s.pending, s.pendingBytes = s.pending[:0], 0
 }
 
-// finish sends the open batch of a partition.
-func (s *sender) finish(ctx context.Context, partition int32) error {
-	batch := s.open[partition]
-	delete(s.open, partition)
-	s.buffered -= int64(batch.bytes - record.HeaderSize)
-	s.stickyBytes += int64(batch.bytes)
-	return s.deliver(ctx, partition, batch.records)
-}
-
-// reportDelivered reports the records of a batch that was appended at the given position.
-func (s *sender) reportDelivered(records []timedRecord, at position) {
+func (s *sender) reportDelivered(r timedRecord, at position) {
 	if s.outcome == nil {
 		return
 	}
-	for _, r := range records {
-		s.outcome(r, at, nil)
-		if at.offset >= 0 {
-			at.offset++
-		}
+	if s.conf.Acks == 0 {
+		at.offset = -1
 	}
+	s.outcome(r, at, nil)
 }
 
 // reportFailed handles a record that could not be sent. With --sync it returns an error, and otherwise it logs one.
@@ -335,15 +300,8 @@ func reportLosses(env *cli.Env, failed int64) (status int) {
 // maxSize returns the upper bound that Kafka's producer uses for the size of a batch with only this record.
 func (r timedRecord) maxSize() int { return record.HeaderSize + recordOverheadMax + r.bodySize() }
 
-// size returns the bytes that the record adds to a batch.
-func (r timedRecord) size(batch *openBatch) int {
-	timestampDelta, offsetDelta := int64(0), 0
-	if batch != nil {
-		timestampDelta, offsetDelta = r.timestamp-batch.records[0].timestamp, len(batch.records)
-	}
-	n := 1 + wire.SizeVarlong(timestampDelta) + wire.SizeVarlong(int64(offsetDelta)) + r.bodySize()
-	return wire.SizeVarlong(int64(n)) + n
-}
+// maxSizeInBatch returns an upper bound for the bytes that the record adds to a batch.
+func (r timedRecord) maxSizeInBatch() int64 { return int64(recordOverheadMax + r.bodySize()) }
 
 func (r timedRecord) bodySize() int {
 	n := fieldSize(r.key) + fieldSize(r.value) + wire.SizeVarlong(int64(len(r.headers)))

@@ -85,7 +85,7 @@ func TestSettingsShapeRequests(t *testing.T) {
 		load + "2000 +batch.size=1000":        func(s *traffic) bool { return s.batches == 60 },
 		load + "100 " + roundRobin:            func(s *traffic) bool { return len(s.partitions) == 3 },
 
-		console + "--sync +partitioner.ignore.keys=true +batch.size=99": func(s *traffic) bool {
+		console + "--sync +partitioner.ignore.keys=true +batch.size=20": func(s *traffic) bool {
 			return len(s.partitions) > 1
 		},
 	} {

@@ -75,7 +75,7 @@ func runVerifiable(ctx context.Context, env *cli.Env, args []string) int {
 	if err != nil {
 		return env.PrintUncaught(err)
 	}
-	defer s.client.Close()
+	defer s.close()
 	v := &verifiableProducer{sender: s, args: values, events: cli.EventPrinter{Env: env}, startMs: env.Now().UnixMilli()}
 	s.outcome = v.printOutcome
 	ctx, interrupted := cli.Interruptible(ctx)
@@ -95,7 +95,8 @@ func (v *verifiableProducer) produce(ctx context.Context) error {
 	if first < -1 {
 		return cli.BadArgument("Invalid timestamp: %d. Timestamp should always be non-negative or null.", first)
 	}
-	records := make(chan timedRecord, lineQueue)
+	const queued = 256
+	records := make(chan timedRecord, queued)
 	go v.generate(ctx, records)
 	delivery, cancel := withGrace(ctx)
 	defer cancel()

@@ -1,0 +1,140 @@
+package producer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"tidemark/cmd/internal/cli"
+)
+
+// deliver sends records, and reports the outcome of each. The library does the retries. deliver adds two rules of
+// Kafka's producer: waiting for a broker that is down uses up no retry, and a rejected batch fails only its own records.
+func (s *sender) deliver(ctx context.Context, records []timedRecord) error {
+	deadline := time.Now().Add(s.deliveryTimeout)
+	var lost int64
+	for tries := 1; len(records) > 0; tries++ {
+		b, err := s.batcherFor(records)
+		if err != nil {
+			return s.allFailed(records, cli.AsFailure(err))
+		}
+		results, trouble := b.produce(ctx, s.topic, records, time.Until(deadline))
+		lost += trouble.lost
+		// The library starts a new producer epoch after a failure, so the broker would not recognize a duplicate.
+		mayResend := lost == 0 || !s.conf.Idempotent && lost <= s.conf.Int("retries")
+		var again, rejected failedRecords
+		for i, r := range results {
+			switch {
+			case r.err == nil:
+				s.reportDelivered(records[i], r.position)
+			case mayResend && isRejection(r.err):
+				rejected = append(rejected, failedRecord{records[i], r})
+			case errors.Is(r.err, kgo.ErrClientClosed), mayResend && s.isOutage(r.err, trouble):
+				again = append(again, failedRecord{records[i], r})
+			default:
+				err = cmp.Or(err, s.reportFailed(records[i], s.failure(r.err, trouble)))
+			}
+		}
+		if err = cmp.Or(err, s.narrowDown(ctx, rejected)); err != nil || len(again) == 0 {
+			return err
+		}
+		if len(again)+len(rejected) < len(records) {
+			deadline = time.Now().Add(s.deliveryTimeout)
+		}
+		if b.isClosed() || !s.backOff(ctx, tries) || time.Now().After(deadline) {
+			return s.expire(ctx, again)
+		}
+		records = again.records()
+	}
+	return nil
+}
+
+// batcherFor returns the batcher that keeps to batch.size, unless a record needs a larger batch. The library's limit is
+// fixed for the life of a client, and it rejects a record above it.
+func (s *sender) batcherFor(records []timedRecord) (_ *batcher, err error) {
+	b, limit := &s.small, 0
+	if slices.ContainsFunc(records, func(r timedRecord) bool { return int64(r.maxSize()) > s.batchSize }) {
+		b, limit = &s.large, int(s.maxRequestBytes)
+	}
+	if *b == nil || (*b).isClosed() {
+		*b, err = newBatcher(s.open, s.conf.BatchLimit(limit))
+	}
+	return *b, err
+}
+
+type failedRecord struct {
+	timedRecord
+	result
+}
+
+type failedRecords []failedRecord
+
+func (f failedRecords) records() []timedRecord {
+	records := make([]timedRecord, len(f))
+	for i, r := range f {
+		records[i] = r.timedRecord
+	}
+	return records
+}
+
+func (f failedRecords) byPartition() map[int32]failedRecords {
+	groups := map[int32]failedRecords{}
+	for _, r := range f {
+		groups[r.partition] = append(groups[r.partition], r)
+	}
+	return groups
+}
+
+// isOutage reports whether an error only means that no leader could be reached.
+func (s *sender) isOutage(err error, trouble connectionTrouble) bool {
+	if cli.AuthFailure(err) != nil {
+		return s.env.IsLoginOutage(err)
+	}
+	coded, ok := errors.AsType[*kerr.Error](err)
+	return !ok || coded == kerr.LeaderNotAvailable || coded == kerr.CoordinatorLoadInProgress ||
+		coded == kerr.CoordinatorNotAvailable || trouble.unreachable && cli.Retriable(coded.Code)
+}
+
+// failure converts the library's error to the exception of Kafka's producer.
+func (s *sender) failure(err error, trouble connectionTrouble) *cli.Failure {
+	if f := cli.AuthFailure(err); f != nil {
+		return f
+	}
+	if errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return cli.TopicAuthorization(s.topic)
+	}
+	if _, coded := errors.AsType[*kerr.Error](err); !coded && trouble.lastLoss != nil {
+		return trouble.lastLoss
+	}
+	return produceFailure(err)
+}
+
+// expire reports records that timed out or were canceled.
+func (s *sender) expire(ctx context.Context, records failedRecords) error {
+	if ctx.Err() != nil {
+		return s.allFailed(records.records(), cli.Fail(cli.ClassKafkaException, "Producer is closed forcefully."))
+	}
+	groups := records.byPartition()
+	for _, r := range records {
+		f := cli.Fail(classKafkaTimeout, "Expiring %d record(s) for %s-%d:%d ms has passed since batch creation",
+			len(groups[r.partition]), s.topic, r.partition, s.deliveryTimeout.Milliseconds())
+		if err := s.reportFailed(r.timedRecord, f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *sender) allFailed(records []timedRecord, f *cli.Failure) error {
+	for _, r := range records {
+		if err := s.reportFailed(r, f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
