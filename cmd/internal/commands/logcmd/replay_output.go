@@ -9,8 +9,6 @@ import (
 	"tidemark/internal/human/printable"
 )
 
-// A repeated run reports the selection of the first run, or of the latest one with --catch-up.
-
 // replaySourceResult counts the selected records of a partition.
 type replaySourceResult struct {
 	Type        string `json:"type"` // "source"

@@ -12,7 +12,7 @@ import (
 const hintInterval = 500 * time.Millisecond
 
 // seeds returns the addresses at which a leader may be found. Unlike controller.quorum.voters, the bootstrap servers
-// need not list all voters.
+// need not list all voters, and have to be reachable only at the first startup, because the metadata names the others.
 func (c *Controller) seeds() []string {
 	if len(c.remote.Voters) > 0 {
 		return c.remote.configured()
