@@ -145,6 +145,8 @@ func (x *producerCheck) compareEntry(c *segmentCheck, aborted index.AbortedTxn, 
 	if c.mayBeCompactedAway(got.LastStableOffset, aborted.LastStableOffset) {
 		aborted.LastStableOffset = got.LastStableOffset
 	}
+	// In a compacted log whose snapshots were rebuilt, this can be a false alarm if the cleaner has removed the first
+	// batches of an aborted transaction. The repair does no harm then.
 	if got != aborted && x.known {
 		what := fmt.Sprintf("invalid transaction index entry: entry %d is %s, but the log has %s", x.at, txnText(got),
 			txnText(aborted))
