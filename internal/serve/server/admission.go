@@ -10,6 +10,10 @@ import (
 )
 
 // On macOS, a node has no admission queues.
+//
+// A node notices a disconnect only once it has received all data that the client sent before it. If a client has sent
+// more requests than fit in the socket's receive buffer, the node may therefore still handle one after the client has
+// gone.
 
 // admissionQueue keeps the work of clients out of Go's run queue. The runtime has no priorities, so a heartbeat would
 // wait there for one request of every connection. It also polls its sockets only when a thread has nothing else to run,

@@ -8,6 +8,10 @@
 //
 // A test must send the same requests in every run: iterate over maps with byKey, and take seeds and the time from the
 // pair.
+//
+// The part "newest" of the full tests omits three comparisons that fail against Kafka 4.4. That release gives some
+// active tasks to other members (TestStreamsGroups), merges more adjacent state batches (TestShareState), and has
+// another message for FENCED_STATE_EPOCH (TestShareState and TestShareDelivery).
 package differential
 
 import (

@@ -18,6 +18,9 @@ import (
 
 // The limits of a pool also cap the speed of a replay: if a read takes 20 ms, the 4 MiB that can be in flight give
 // about 200 MB/s. Index searches and timestamp lookups do not count toward them.
+//
+// On macOS, only index searches and timestamp lookups run in parallel, and background jobs do not evict the pages that
+// they have read from the page cache.
 
 // The limits of one log directory.
 const (
