@@ -56,8 +56,10 @@ func TestCachedMetadataFollowsChanges(t *testing.T) {
 	}
 	orders := topicOf("orders", 0)
 	listings := f.countListings()
-	if topicOf("later", 0).Topic != nil || topicOf("later", 0).Topic != nil {
-		t.Error("asking for a missing topic created it")
+	for range 2 {
+		if topicOf("later", 0).Topic != nil {
+			t.Error("asking for a missing topic created it")
+		}
 	}
 	must.Succeed(t, f.broker.CreateTopic(ctx, "later", 1, nil))
 	must.Value(other.UpdatePartitions(ctx, 3, "orders"))

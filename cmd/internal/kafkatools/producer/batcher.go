@@ -18,8 +18,8 @@ import (
 
 // batcher is a producer of the client library, which partitions, batches, pipelines and retries.
 //
-// After a rejected batch, the library fails all later records of the partition too. A batcher therefore takes no records
-// while it is sending, so that the caller can send the failed ones again in their order.
+// After a rejected batch, the library fails all later records of the partition too. A batcher therefore takes no
+// records while it is sending, so that the caller can send the failed ones again in their order.
 type batcher struct {
 	client      *kgo.Client
 	partitioned chan struct{} // signals that a record has a partition, or has failed

@@ -14,7 +14,7 @@ import (
 )
 
 // deliver sends records, and reports the outcome of each. The library does the retries. deliver adds two rules of
-// Kafka's producer: waiting for a broker that is down uses up no retry, and a rejected batch fails only its own records.
+// Kafka's producer: waiting for a broker that is down uses up no retry, and a rejected batch fails only its records.
 func (s *sender) deliver(ctx context.Context, records []timedRecord) error {
 	deadline := time.Now().Add(s.deliveryTimeout)
 	var lost int64
