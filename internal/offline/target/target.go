@@ -37,6 +37,8 @@ type Target struct {
 	whole   bool  // the user named the whole log directory
 	named   bool  // the user named the directory or its files
 	linkErr error // set if the directory is a broken link
+
+	starts *checkpointedStarts // nil unless [LoadStartOffsets] has set it
 }
 
 // Remote is the part of a target that is in object storage.
