@@ -71,10 +71,10 @@ func compactionOf(fsys vfs.FS, t target.Target, cfg commitlog.Config, settings *
 	_, inMetadata := settings.TopicID(t)
 	s.PolicyKnown = s.Compacts || inMetadata || t.Configs != nil
 	if t.LogDir != "" && t.State == layout.Live && t.Configs == nil {
-		// A partition without an entry has not been compacted here, but a replica may have copied a compacted log.
-		offsets, err := checkpoint.ReadOffsets(fsys, filepath.Join(t.LogDir, checkpoint.CleanerOffsetFile))
+		// A partition without an entry has not been compacted here, but a replica may have copied a compacted log. An
+		// unreadable checkpoint leaves the position unknown too.
+		offsets, _ := checkpoint.ReadOffsets(fsys, filepath.Join(t.LogDir, checkpoint.CleanerOffsetFile))
 		s.CleanedTo = cmp.Or(offsets[t.TopicPartition()], -1)
-		s.PolicyKnown = s.PolicyKnown || err == nil
 	}
 	return s, nil
 }

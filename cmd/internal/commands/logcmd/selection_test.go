@@ -274,6 +274,11 @@ func TestRangeThatCompactionHasPassedIsPartial(t *testing.T) {
 	alone := t.TempDir() + "/customers-0"
 	must.Succeed(t, os.CopyFS(alone, os.DirFS(n.dir+"/customers-0")))
 	check(" --zone UTC "+alone, 60)
+	follower := t.TempDir() // it has copied the compacted log, and keeps its metadata log elsewhere
+	must.Succeed(t, os.CopyFS(follower, os.DirFS(n.dir)))
+	must.Succeed(t, os.RemoveAll(follower+"/__cluster_metadata-0"))
+	must.Succeed(t, os.WriteFile(follower+"/cleaner-offset-checkpoint", []byte("0\n0\n"), 0o644))
+	check(" --zone UTC "+follower+"/customers-0", 60)
 	b = n.start()
 	check(" --zone UTC --bootstrap-server "+b.Addr(), 50)
 	hideFindRanges(b)
