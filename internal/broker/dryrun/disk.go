@@ -15,9 +15,9 @@ import (
 	"tidemark/vfs"
 )
 
-// Disk returns a view of the real file system that keeps all changes in memory. Creating a directory, opening a file for
-// an update or taking a lock fails if the real call would. A lock held by another process is recorded, but is not an
-// error.
+// Disk returns a view of the real file system that keeps all changes in memory. Creating a directory, opening a file
+// for an update or taking a lock fails if the real call would. A lock held by another process is recorded, but is not
+// an error.
 func (r *Run) Disk(system vfs.FS) vfs.FS {
 	return &disk{FS: vfs.Overlay(system), run: r, listed: map[string]map[string]bool{}}
 }
