@@ -87,6 +87,9 @@ type outcome struct {
 	LibrdkafkaWork int // the part of Work that librdkafka got
 	// These rates per second are set only by the loads at ten times the peak.
 	Peak, Offered, Served float64
+	// These are set only by mixed-timeouts: the acknowledged requests of all clients, and the longest wait for one.
+	Requests    int
+	LongestWait time.Duration
 }
 
 // The restart comes last, because it leaves a JVM cold.
@@ -95,6 +98,7 @@ var (
 		{"backlog", "batches", 6, prepareBacklog},
 		{"backfill", "MiB", backfillPartitions, prepareBackfill},
 		{"rebalance", "joins", membersPerGroup, prepareRebalance},
+		{"mixed-timeouts", "patient clients", 6, prepareMixedTimeouts},
 		{"reconnect", "clients", 6, prepareReconnect},
 	}
 	tenfolds = []scenario{

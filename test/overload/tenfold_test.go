@@ -27,9 +27,14 @@ func prepareTenfoldConnections(t *testing.T, r *run) load {
 
 // prepareTenfoldProduce offers large batches from a pool of connected clients. If all are busy, a new one connects.
 func prepareTenfoldProduce(t *testing.T, r *run) load {
+	return newPooledWriter(t, r, backlogProducers).tenfold
+}
+
+// newPooledWriter returns a writer of large batches that has some connected clients.
+func newPooledWriter(t *testing.T, r *run, clients int) *writer {
 	w := newWriter(t, r, largeValue, true)
 	small := newWriter(t, r, smallValue, true)
-	pool := connectFleet(t, backlogProducers, func(int) (*kgo.Client, error) {
+	pool := connectFleet(t, clients, func(int) (*kgo.Client, error) {
 		client := w.newTargetClient()
 		if !small.send(t.Context(), client) {
 			return client, errors.New("a producer could not write its first record")
@@ -39,7 +44,7 @@ func prepareTenfoldProduce(t *testing.T, r *run) load {
 	for _, client := range pool {
 		w.idle <- client
 	}
-	return w.tenfold
+	return w
 }
 
 // tenfold finds the peak rate, and offers ten times as much for the rest of the load.

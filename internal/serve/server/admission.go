@@ -143,9 +143,15 @@ func (q *admissionQueue) passSlot() {
 	close(q.nextWaiter().granted)
 }
 
-// newestTurnsPerDeparture is how many turns go to the newest waiters after a client has left. Clients time out in
-// bursts, so one would not be enough. The limit keeps the queue moving for the clients with longer timeouts.
-const newestTurnsPerDeparture = 16
+const (
+	// newestTurnsPerDeparture is how many turns go to the newest waiters after a client has left. Clients time out in
+	// bursts, so one would not be enough.
+	newestTurnsPerDeparture = 16
+	// Once the oldest waiter has waited for overdueAge, a departure gives only one turn to the newest. A client with a
+	// long timeout is then not starved by those with short ones. If all have long timeouts, the oldest waiter leaves
+	// during that turn, so the newest still get most turns.
+	overdueAge = 6 * time.Second
+)
 
 // noteDeparture records that a client has given up after its turn.
 func (q *admissionQueue) noteDeparture() {
@@ -159,7 +165,11 @@ func (q *admissionQueue) noteDeparture() {
 func (q *admissionQueue) nextWaiter() *admissionWaiter {
 	oldest := q.waiting[0]
 	mayLeave := oldest.client != nil
-	oldest.left = mayLeave && oldest.client.hasLeft(q.now().Sub(oldest.since))
+	waited := q.now().Sub(oldest.since)
+	if waited >= overdueAge {
+		q.newestTurns = min(q.newestTurns, 1)
+	}
+	oldest.left = mayLeave && oldest.client.hasLeft(waited)
 	if oldest.left {
 		q.newestTurns = newestTurnsPerDeparture
 	} else if mayLeave && q.newestTurns > 0 {

@@ -155,10 +155,10 @@ func TestOrderOfWaiters(t *testing.T) {
 		"a.BC":        "a.CB",
 		"aBCD" + many: "a" + many + "BCD",
 	} {
-		q, _ := queueWithSlowPoller()
+		q, clock := queueWithSlowPoller()
 		names := map[*admissionWaiter]byte{}
 		for _, name := range []byte(arrivals) {
-			w := new(admissionWaiter)
+			w := &admissionWaiter{since: clock.now}
 			if name != continuation {
 				w.client = namedClient(name)
 			}
@@ -176,6 +176,66 @@ func TestOrderOfWaiters(t *testing.T) {
 		if string(got) != want {
 			t.Errorf("%s are served as %s, want %s", arrivals, got, want)
 		}
+	}
+}
+
+// clientWithTimeout leaves when it has waited that long.
+type clientWithTimeout time.Duration
+
+func (c clientWithTimeout) hasLeft(waited time.Duration) bool { return waited >= time.Duration(c) }
+
+// Each client sends its next request as soon as it has a response or is dropped, and the node serves 90 per second.
+func TestPatientClientsAreNotStarved(t *testing.T) {
+	const impatient, patient = clientWithTimeout(3 * time.Second), clientWithTimeout(30 * time.Second)
+	q, clock := queueWithSlowPoller()
+	join := func(c waitingClient) {
+		q.waiting = append(q.waiting, &admissionWaiter{applicant: applicant{client: c}, since: clock.now})
+	}
+	for range 400 {
+		join(impatient)
+		join(patient)
+	}
+	var longest time.Duration
+	for end := clock.now.Add(2 * time.Minute); clock.now.Before(end); {
+		w := q.nextWaiter()
+		if w.client == patient {
+			longest = max(longest, clock.now.Sub(w.since))
+		}
+		if !w.left {
+			clock.now = clock.now.Add(time.Second / 90)
+		}
+		join(w.client)
+	}
+	if longest > 2*overdueAge {
+		t.Errorf("a patient client has waited for %v", longest)
+	}
+}
+
+// Ten requests arrive for each one that the node serves. Those that it serves must not be about to time out.
+func TestNewestGoFirstIfAllTimeoutsAreLong(t *testing.T) {
+	const timeout = 30 * time.Second
+	q, clock := queueWithSlowPoller()
+	start := clock.now
+	served, stale := 0, 0
+	for clock.now.Sub(start) < 3*timeout {
+		for range 10 {
+			clock.now = clock.now.Add(time.Millisecond)
+			q.waiting = append(q.waiting,
+				&admissionWaiter{applicant: applicant{client: clientWithTimeout(timeout)}, since: clock.now})
+		}
+		w := q.nextWaiter()
+		for w.left {
+			w = q.nextWaiter()
+		}
+		if clock.now.Sub(start) > 2*timeout {
+			served++
+			if clock.now.Sub(w.since) > timeout-time.Second {
+				stale++
+			}
+		}
+	}
+	if stale > served/10 {
+		t.Errorf("%d of %d requests were served in their last second", stale, served)
 	}
 }
 
