@@ -217,6 +217,10 @@ func (c *bucketCheck) replacesWriterOf(e catalog.Entry) bool {
 // A catalog omits segments if its writer was behind, such as a leader that had lost its log, or another owner.
 func (c *bucketCheck) load() (err error) {
 	g := c.guard
+	if err := c.loads.Acquire(g.ctx, 1); err != nil {
+		return err
+	}
+	defer c.loads.Release(1)
 	if c.remote, err = catalog.Load(g.ctx, c.store, g.id); err != nil {
 		return err
 	}

@@ -194,3 +194,25 @@ func TestCleanlyElectedLeaderContinuesAfterTheBucket(t *testing.T) {
 		}
 	})
 }
+
+// The test's clock advances only during the requests to the bucket.
+func TestFirstWritesAfterRestartOfManyPartitions(t *testing.T) {
+	inCluster(t, 1000, func(w *testCluster, n *node) {
+		for _, r := range n.replicas {
+			r.produce(2, 1)
+		}
+		w.pass(2)
+		n.stop()
+		time.Sleep(2 * markerLifetime)
+		n.faults.Set(s3test.Fault{Delay: 50 * time.Millisecond})
+		began := time.Now()
+		n.start()
+		w.elect(n)
+		for _, r := range n.replicas {
+			must.Succeed(w, n.manager.admit(n.manager.guardOf(r), true))
+		}
+		if waited := time.Since(began); waited > 2*time.Second {
+			w.Errorf("the last partition took its first write after %v", waited)
+		}
+	})
+}

@@ -18,7 +18,11 @@ import (
 // leader epochs if its controllers run Kafka and it is not behind the bucket.
 
 const (
-	parallelChecks = 16
+	// parallelChecks is high because writes wait for the checks after a restart, and a check mostly waits for three
+	// requests in sequence. At 50 ms each, this stays below the 5,500 reads per second that S3 allows for a prefix.
+	parallelChecks = 128
+	// parallelLoads limits the checks that load a partition's history, because each sends many requests at once.
+	parallelLoads = 16
 	// checkWait is how long appends wait for a check, counted from its start.
 	checkWait = 5 * time.Second
 )

@@ -124,6 +124,7 @@ type Manager struct {
 	warnings  shortRetention
 	guards    sync.Map // tier.PartitionID → *guard
 	checks    *semaphore.Weighted
+	loads     *semaphore.Weighted // see parallelLoads
 	marker    checkMarker
 	started   await.Value[bool] // Start has set the options
 
@@ -139,6 +140,7 @@ type Manager struct {
 func New(from Metadata, store *objects.Store) *Manager {
 	m := &Manager{metadata: from, store: store, changed: await.NewSignal(), partitions: map[tier.PartitionID]*partition{}}
 	m.checks = semaphore.NewWeighted(parallelChecks)
+	m.loads = semaphore.NewWeighted(parallelLoads)
 	m.writer = cryptorand.Text()
 	m.life, m.end = context.WithCancel(context.Background())
 	return m
