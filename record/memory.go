@@ -21,7 +21,7 @@ const (
 // DecompressorBytes returns the memory that decompressing the batch needs for the codec's state and buffers. It reads
 // only the headers of frames and blocks.
 func (b Batch) DecompressorBytes() int64 {
-	f := footprintOf(b.Codec(), b.Body())
+	f := footprintOf(b.Codec(), b.Body(), false)
 	return f.state + f.piece
 }
 
@@ -33,7 +33,7 @@ type footprint struct {
 	content int64 // size of all pieces together
 }
 
-func footprintOf(c Codec, body []byte) footprint {
+func footprintOf(c Codec, body []byte, stopsEarly bool) footprint {
 	switch c {
 	case Gzip:
 		return footprint{state: gzipState, piece: gzipPiece, content: gzipMaxRatio * int64(len(body))}
@@ -42,7 +42,7 @@ func footprintOf(c Codec, body []byte) footprint {
 	case LZ4:
 		return lz4Footprint(body)
 	case Zstd:
-		return zstdFootprint(body)
+		return zstdFootprint(body, stopsEarly)
 	}
 	return footprint{}
 }
