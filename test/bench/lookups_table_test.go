@@ -59,11 +59,11 @@ func (t lookUpTable) brief() string {
 	size := slices.Max(t.sizes)
 	largest := slices.Index(t.sizes, size)
 	table := func(title string, warm, cold int) string {
-		text := fmt.Sprintf("| %s in %s | Kafka reads | Tidemark reads | Kafka's CPU, ms (cold) | "+
+		text := fmt.Sprintf("| %s in %s | Kafka's disk reads | Tidemark's disk reads | Kafka's CPU, ms (cold) | "+
 			"Tidemark's CPU, ms (cold) |\n|---|---:|---:|---:|---:|\n", title, human.FormatBytes(size))
 		for _, row := range t.rows {
 			w, c := row.cells[largest][warm], row.cells[largest][cold]
-			text += fmt.Sprintf("| %s | %s | %s | %s (%s) | %s (%s) |\n", row.name, w[0].bytesEach(), w[1].bytesEach(),
+			text += fmt.Sprintf("| %s | %s | %s | %s (%s) | %s (%s) |\n", row.name, c[0].bytesEach(), c[1].bytesEach(),
 				number(w[0].millisEach()), number(c[0].millisEach()), number(w[1].millisEach()), number(c[1].millisEach()))
 		}
 		return text
@@ -97,10 +97,10 @@ func TestBriefLookUpTable(t *testing.T) {
 	var cells lookUpCells
 	for i := range cells {
 		cpu := time.Duration(i+1) * time.Millisecond
-		cells[i] = [2]spent{{1, 100 * cpu, 1 << 20}, {1, cpu, 1 << 10}}
+		cells[i] = [2]spent{{1, 100 * cpu, int64(i+1) << 20}, {1, cpu, int64(i+1) << 10}}
 	}
 	got := lookUpTable{[]int64{1, 2}, []lookUpRow{{"replay", []lookUpCells{{}, cells}}}}.brief()
-	const later, first = "| replay | 1.0 MiB | 1.0 KiB | 100 (200) | 1.00 (2.00) |\n", "| 300 (400) | 3.00 (4.00) |\n"
+	const later, first = "| replay | 2.0 MiB | 2.0 KiB | 100 (200) | 1.00 (2.00) |\n", "| 300 (400) | 3.00 (4.00) |\n"
 	if !strings.Contains(got, later) || !strings.HasSuffix(got, first) {
 		t.Errorf("want %q and then %q in\n%s", later, first, got)
 	}

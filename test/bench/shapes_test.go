@@ -42,6 +42,7 @@ var shapes = []shape{
 	{name: "batches up to 5 minutes late", skew: late},
 	{name: "fast clock", skew: fastClock},
 	{name: "replay", skew: replay},
+	{name: "backfill at the end", skew: backfill},
 	{name: "first batch 59 minutes ahead", skew: firstAhead},
 	{name: "that batch deleted", skew: firstAhead, deleteFirst: true},
 	{name: "`index.interval.bytes` of 1 MiB", indexBytes: 1 << 20},
@@ -76,6 +77,14 @@ func fastClock(i, n int64, _ *rand.Rand) int64 {
 func replay(i, n int64, _ *rand.Rand) int64 {
 	if live := max(1, n/1000); i < live || i >= n-live {
 		return 0
+	}
+	return -24 * hour
+}
+
+// backfill has the whole hour in the first tenth of the log, and yesterday's records in the rest.
+func backfill(i, n int64, _ *rand.Rand) int64 {
+	if live := max(2, n/10); i < live {
+		return i*hour/(live-1) - i*hour/n
 	}
 	return -24 * hour
 }
