@@ -41,8 +41,10 @@ func TestRuleFiles(t *testing.T) {
 // namesInRules returns the metrics with a prefix that the recording rules mention.
 func namesInRules(prefix string) (names []string) {
 	pattern := regexp.MustCompile(prefix + `\w+`)
+	comment := regexp.MustCompile(`(?m)^#.*`)
 	for _, file := range recordingRules {
-		names = append(names, pattern.FindAllString(string(must.Value(os.ReadFile(file))), -1)...)
+		rules := comment.ReplaceAllString(string(must.Value(os.ReadFile(file))), "")
+		names = append(names, pattern.FindAllString(rules, -1)...)
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
