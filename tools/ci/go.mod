@@ -2,7 +2,7 @@
 // version of the YAML library that actionlint does not compile with.
 module tidemark/tools/ci
 
-go 1.26.0
+go 1.27.0
 
 tool (
 	github.com/rhysd/actionlint/cmd/actionlint
