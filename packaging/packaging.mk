@@ -18,19 +18,19 @@ dist: ## build the archives, the packages and the image into dist/; VERSION=1.2.
 publish: dist $(PYTHON_TOOLS) ## build VERSION=1.2.3 and upload its wheels to PYPI=URL, its npm package to NPM=URL and its chart to CHARTS=oci://…
 	PATH="$(CURDIR)/$(TOOLS)/python/bin:$$PATH" PYPI='$(PYPI)' NPM='$(NPM)' CHARTS='$(CHARTS)' IMAGE='$(IMAGE)' packaging/publish '$(VERSION)' dist
 
-lint-python: $(PYTHON_TOOLS) ## run ruff and mypy on the Python package and its tests; needs Python 3.11
+lint-python: $(PYTHON_TOOLS) ## run ruff and mypy on the Python package and its tests; needs Python 3.15
 	$(TOOLS)/python/bin/ruff check --no-cache --config tools/lint/ruff.toml $(PYTHON_SOURCES)
 	$(TOOLS)/python/bin/ruff format --no-cache --config tools/lint/ruff.toml --diff $(PYTHON_SOURCES)
 	$(TOOLS)/python/bin/mypy --strict --cache-dir $(TOOLS)/mypy $(PYTHON_SOURCES)
 
-lint-npm: $(NODE_TOOLS) ## run eslint and tsc on the npm package and its tests; needs Node 20.19
+lint-npm: $(NODE_TOOLS) ## run eslint and tsc on the npm package and its tests; needs Node 26
 	NODE_PATH=$(TOOLS)/node/node_modules $(TOOLS)/node/node_modules/.bin/eslint --max-warnings 0 \
 	  --config tools/lint/eslint.config.js packaging/npm test/dist/testdata/npm tools/lint
 	$(TOOLS)/node/node_modules/.bin/tsc --project tools/lint
 
-lint-java: $(JAVA_TOOLS) ## run Checkstyle and javac's checks; needs a JDK 17 and Maven
+lint-java: $(JAVA_TOOLS) ## run Checkstyle and javac's checks; needs a JDK 25 and Maven
 	java -cp '$(TOOLS)/java/*' com.puppycrawl.tools.checkstyle.Main -c tools/lint/checkstyle.xml $(JAVA_SOURCES)
-	javac --release 17 -proc:none -Xlint:all,-path -Xdoclint:all,-missing -Werror -cp '$(TOOLS)/java/*' \
+	javac --release 25 -proc:none -Xlint:all,-path -Xdoclint:all,-missing -Werror -cp '$(TOOLS)/java/*' \
 	  -d $(TOOLS)/java/classes packaging/java/tidemark/junit/*.java
 
 $(JAVA_TOOLS): tools/lint/pom.xml

@@ -21,7 +21,7 @@ permissions:
 jobs:
   run:
     runs-on: ubuntu-latest
-    # The tests use Debian's JDK 17 and Chromium, and the image takes two packages from Debian 12. Those of the
+    # The tests use Debian's Chromium, and the image takes two packages from Debian 12. Those of the
     # packages and the image need root and create namespaces, as does that of a cluster's full disks.
     container:
       image: buildpack-deps:bookworm-scm
@@ -37,12 +37,19 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26" # go-version-file would select 1.26.0, which is too old for tools/dist
+          go-version: "1.27"
           check-latest: true
           cache-dependency-path: "**/go.sum"
-      - uses: actions/setup-node@v6 # Debian's is too old for eslint
+      - uses: actions/setup-node@v6
         with:
-          node-version: 22
+          node-version: 26
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
       - uses: mamba-org/setup-micromamba@v2 # .ci/install takes S3 servers, Helm and Kubernetes from conda-forge
         with:
           init-shell: none

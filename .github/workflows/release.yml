@@ -36,12 +36,12 @@ jobs:
             { echo "change cmd/tidemark/VERSION, and tag again"; exit 1; }
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26" # go-version-file would select 1.26.0, which is too old for tools/dist
+          go-version: "1.27"
           check-latest: true
           cache: false # a release takes nothing from other runs
       - uses: actions/setup-node@v6
         with:
-          node-version: 24 # trusted publishing needs npm 11.5.1
+          node-version: 26
           check-latest: true
           registry-url: ${{ vars.NPM }}
       - uses: azure/setup-helm@v4

@@ -31,7 +31,7 @@ func TestNPM(t *testing.T) {
 		for _, name := range []string{"typed.mts", "typed.cts"} {
 			write(t, p.dir+"/"+name, read(t, p.dir+"/typed.ts"), 0o644)
 		}
-		p.run(t, "node_modules/.bin/tsc", "--strict", "--noEmit", "--module", "node16", "--target", "es2022",
+		p.run(t, "node_modules/.bin/tsc", "--strict", "--noEmit", "--module", "nodenext", "--target", "es2025",
 			"typed.mts", "typed.cts")
 	})
 	t.Run("examples", func(t *testing.T) {

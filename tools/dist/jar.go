@@ -13,7 +13,7 @@ import (
 const (
 	junitVersion = "5.10.2"
 	junitSHA256  = "afff77c186cd317275803872fa5133aa801fd6ac40bd91c78a6cf8009b4b17cc"
-	javaRelease  = "17"
+	javaRelease  = "25"
 	javaPackage  = "tidemark/junit/"
 )
 

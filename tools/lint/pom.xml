@@ -8,7 +8,7 @@
     <dependency>
       <groupId>com.puppycrawl.tools</groupId>
       <artifactId>checkstyle</artifactId>
-      <version>12.3.1</version> <!-- later versions need Java 21 -->
+      <version>14.4.0</version>
     </dependency>
     <dependency>
       <groupId>org.junit.jupiter</groupId>

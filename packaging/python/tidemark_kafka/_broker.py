@@ -1,7 +1,5 @@
 """The class Broker."""
 
-from __future__ import annotations
-
 import os
 import tempfile
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """The command line and the environment of a broker."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A broker's process, which stops when this process closes its standard input or exits."""
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """The fixtures, which pytest finds by itself once the package is installed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 import pytest

@@ -68,7 +68,7 @@ func PythonInterpreter(t *testing.T) string {
 func Java(t *testing.T, addr string) *exec.Cmd {
 	t.Helper()
 	source := repo.Path("test/harness/clients/java/Driver.java")
-	cmd := oracle.Get(t, oracle.Version).PlainTool("com.sun.tools.javac.launcher.Main", source, addr)
+	cmd := oracle.Get(t, oracle.Version).PlainTool("com.sun.tools.javac.launcher.SourceLauncher", source, addr)
 	cmd.Args = slices.Insert(cmd.Args, 1, "-XX:TieredStopAtLevel=1") // the run is too short to gain from more
 	return cmd
 }

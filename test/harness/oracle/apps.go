@@ -25,7 +25,7 @@ func (k *Kafka) App(t testing.TB, name, main string, args ...string) *proc.Proce
 	if filepath.Ext(main) == ".java" {
 		jvm = []string{"--add-exports", "jdk.compiler/com.sun.tools.javac.launcher=ALL-UNNAMED"}
 		args = append([]string{main}, args...)
-		main = "com.sun.tools.javac.launcher.Main"
+		main = "com.sun.tools.javac.launcher.SourceLauncher"
 	}
 	with := &Kafka{libs: libs, classes: k.classes}
 	return proc.Start(t, name, "java", with.java(k.serverLog, append(jvm, "-Xmx256m"), "Runner",

@@ -2,7 +2,7 @@
 // command-line tools.
 //
 // The jars of each version are downloaded once with Maven, into the user's cache directory or the directory in
-// TIDEMARK_ORACLE. A test that needs Kafka has the build tag "oracle". It fails, and is never skipped, without JDK 17
+// TIDEMARK_ORACLE. A test that needs Kafka has the build tag "oracle". It fails, and is never skipped, without JDK 25
 // or, for the first download, Maven.
 package oracle
 
@@ -85,7 +85,7 @@ func Get(t testing.TB, version string) *Kafka {
 func prepare(version string) (*Kafka, error) {
 	for _, program := range []string{"java", "javac"} {
 		if _, err := exec.LookPath(program); err != nil {
-			return nil, fmt.Errorf("a JDK of version 17 or later is needed: %w", err)
+			return nil, fmt.Errorf("a JDK of version 25 is needed: %w", err)
 		}
 	}
 	cache := os.Getenv(CacheEnv)

@@ -85,7 +85,8 @@ func startLineProducer(t *testing.T, library, addr, topic, transactionalID strin
 	case "franz-go":
 		return startGoProducer(t, addr, topic, transactionalID)
 	case "java":
-		args = oracle.Get(t, oracle.Version).PlainTool("com.sun.tools.javac.launcher.Main", "java/LineProducer.java").Args
+		args = oracle.Get(t, oracle.Version).PlainTool("com.sun.tools.javac.launcher.SourceLauncher",
+			"java/LineProducer.java").Args
 	default:
 		args = []string{clients.PythonInterpreter(t), "-B", "python/line_producer.py"}
 	}

@@ -87,7 +87,7 @@ func (q *queue) start(library string) *proc.Process {
 	command := []string{os.Args[0], shareWorkerArgument}
 	switch library {
 	case "java":
-		command = oracle.Get(q.t, oracle.Version).PlainTool("com.sun.tools.javac.launcher.Main",
+		command = oracle.Get(q.t, oracle.Version).PlainTool("com.sun.tools.javac.launcher.SourceLauncher",
 			filepath.Join("java", "ShareWorker.java")).Args
 	case "librdkafka":
 		command = []string{clients.Python(library)(q.t, q.Addr).Path, "-B", filepath.Join("python", "share_worker.py")}

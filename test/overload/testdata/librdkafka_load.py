@@ -7,9 +7,10 @@ import sys
 import threading
 import time
 import traceback
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any, Callable, Optional
+from typing import Any
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Message, Producer, TopicPartition
 
@@ -31,7 +32,7 @@ def prepare_producer(index: int) -> Callable[[], None]:
     if producer.flush(CONNECT_SECONDS) > 0:
         raise TimeoutError("a producer could not write its first record")
 
-    def delivered(error: Optional[KafkaError], message: Message) -> None:
+    def delivered(error: KafkaError | None, message: Message) -> None:
         if error is not None:
             return
         work.append(1)

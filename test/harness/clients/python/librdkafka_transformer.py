@@ -1,6 +1,4 @@
 """An exactly-once application on librdkafka; see transformer.go."""
-from __future__ import annotations
-
 import random
 import threading
 from collections.abc import Callable
