@@ -56,8 +56,11 @@ func (p *Partition) Append(batch []byte, o AppendOptions) (commitlog.AppendInfo,
 		}
 	}
 	if err == nil && !info.Duplicate {
-		p.advanceHighWatermark()
-		o.Notifications.add(p, true) // parked follower fetches wait for the log end offset to advance
+		wake := logEndWatchers // such as the parked fetches of followers
+		if p.advanceHighWatermark() {
+			wake = allWatchers
+		}
+		o.Notifications.add(p, wake)
 	}
 	if err != nil {
 		p.noteFullDisk(err)

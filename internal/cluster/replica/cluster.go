@@ -157,7 +157,7 @@ func (r *replication) followBrokers(d *metadata.Delta, earlier *metadata.Image) 
 		return
 	}
 	for _, p := range r.manager.Partitions() {
-		p.changed(p.reviewFollowers(earlier))
+		p.changed(allWatchersIf(p.reviewFollowers(earlier)))
 	}
 }
 

@@ -94,7 +94,7 @@ func (p *Partition) appendFetched(at fetchPosition, d fetchedData) error {
 	}
 	p.noteFullDisk(err)
 	if moved := p.hw.Load() != before; moved || len(d.batches) > 0 || d.logStart > at.start {
-		p.changed(moved)
+		p.changed(allWatchersIf(moved))
 	}
 	return err
 }

@@ -187,7 +187,10 @@ func TestAlterPartitionNamesTheBrokerEpochs(t *testing.T) {
 
 func TestHighWatermarkWaitsForACaughtUpFollowerWhileItMayJoin(t *testing.T) {
 	for name, event := range map[string]func(*testCluster){
-		"lags":       func(w *testCluster) { w.pass(2 * lagTime); w.leader().p.changed(w.leader().p.checkLag()) },
+		"lags": func(w *testCluster) {
+			w.pass(2 * lagTime)
+			w.leader().p.changed(allWatchersIf(w.leader().p.checkLag()))
+		},
 		"fenced":     func(w *testCluster) { w.setFenced(2, true) },
 		"restarted":  func(w *testCluster) { w.crash(2, 1) },
 		"reassigned": func(w *testCluster) { w.partition.Replicas = []int32{0, 1}; w.setISR(0, 1) },

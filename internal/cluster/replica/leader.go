@@ -142,7 +142,7 @@ func (p *Partition) handleResponse(proposal *isrProposal, result controller.Alte
 	p.mu.Lock()
 	again = p.isInFlight(proposal) && p.tracker.handleResponse(p.isrInput(), result)
 	p.mu.Unlock()
-	p.changed(p.advanceHighWatermark())
+	p.changed(allWatchersIf(p.advanceHighWatermark()))
 	return again
 }
 

@@ -88,7 +88,7 @@ func (m *Manager) WithPartitionPaused(p *Partition, fn func() error) error {
 		p.attach(log)
 	}
 	p.mu.Unlock()
-	p.changed(offline != nil)
+	p.changed(allWatchersIf(offline != nil))
 	if offline != nil {
 		m.notifyLeadership(p, false)
 	}

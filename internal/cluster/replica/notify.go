@@ -15,18 +15,18 @@ type wakeUp struct {
 }
 
 // add is like [Partition.changed], but leaves the wake-ups to Send.
-func (n *Notifications) add(p *Partition, wakeWatchers bool) {
+func (n *Notifications) add(p *Partition, wake audience) {
 	if n == nil {
-		p.changed(wakeWatchers)
+		p.changed(wake)
 		return
 	}
 	before := p.changes.Load()
-	for _, w := range p.recordChange(make([]anyWatcher, 0, typicalWatchers), wakeWatchers) {
+	for _, w := range p.recordChange(make([]anyWatcher, 0, typicalWatchers), wake) {
 		// Request A has just made the entry of this parked fetch dirty, and delays the wake-up until Send. If request B
 		// now changes the partition, it finds no clean entry through which to wake the fetch. The fetch would have to
 		// wait for A, which may block on its next partition. So it watches the partition directly until Send.
 		if op, ok := w.(*parkedOp); ok {
-			p.watch(op)
+			p.watch(op, logEndWatchers)
 		}
 		n.pending = append(n.pending, wakeUp{p, w})
 	}
@@ -53,33 +53,29 @@ func (n *Notifications) Send() {
 // markDirty marks the partition dirty in all fetch sessions, and wakes the parked fetches of those in which it was
 // clean. It does not wake the watchers. Every change that a fetch could notice must be followed by markDirty, or by
 // notify, which includes it. The caller holds no lock.
-func (p *Partition) markDirty() { p.changed(false) }
+func (p *Partition) markDirty() { p.changed(noWatchers) }
 
 // notify is like markDirty, and also wakes the watchers. The caller holds no lock.
-func (p *Partition) notify() { p.changed(true) }
+func (p *Partition) notify() { p.changed(allWatchers) }
 
 // typicalWatchers is the initial capacity of the lists that a change builds. Up to that size, they stay on the stack.
 const typicalWatchers = 16
 
-// changed is notify if wakeWatchers is set, and markDirty otherwise.
-func (p *Partition) changed(wakeWatchers bool) {
-	for _, w := range p.recordChange(make([]anyWatcher, 0, typicalWatchers), wakeWatchers) {
+// changed is like markDirty, and also wakes some of the watchers.
+func (p *Partition) changed(wake audience) {
+	for _, w := range p.recordChange(make([]anyWatcher, 0, typicalWatchers), wake) {
 		w.moved()
 	}
 }
 
 // recordChange marks the partition dirty, and appends the watchers and parked fetches that the caller must wake.
-func (p *Partition) recordChange(toWake []anyWatcher, wakeWatchers bool) []anyWatcher {
+func (p *Partition) recordChange(toWake []anyWatcher, wake audience) []anyWatcher {
 	p.watchMu.Lock()
 	p.changes.Add(1)
 	clean := append(make([]*SessionEntry, 0, typicalWatchers), p.cleanEntries...)
 	clear(p.cleanEntries)
 	p.cleanEntries = p.cleanEntries[:0]
-	if wakeWatchers {
-		for w := range p.watchers {
-			toWake = append(toWake, w)
-		}
-	}
+	toWake = p.watchers.appendTo(toWake, wake)
 	p.watchMu.Unlock()
 	for _, e := range clean {
 		if op := e.markDirty(); op != nil {
@@ -87,34 +83,4 @@ func (p *Partition) recordChange(toWake []anyWatcher, wakeWatchers bool) []anyWa
 		}
 	}
 	return toWake
-}
-
-// Watcher is notified when the log end, a watermark, the last stable offset or the role of a partition changes.
-type Watcher struct {
-	// Moved runs on the goroutine that made the change, with no lock held. It must not block.
-	Moved func()
-}
-
-func (w *Watcher) moved() { w.Moved() }
-
-// anyWatcher is a [Watcher], a parkedWatch or a parkedOp. The separate types avoid allocating a closure for each
-// partition of each waiting request.
-type anyWatcher interface{ moved() }
-
-// Watch calls w.Moved after every change, until Unwatch.
-func (p *Partition) Watch(w *Watcher) { p.watch(w) }
-
-// Unwatch unregisters w.
-func (p *Partition) Unwatch(w *Watcher) { p.unwatch(w) }
-
-func (p *Partition) watch(w anyWatcher) {
-	p.watchMu.Lock()
-	defer p.watchMu.Unlock()
-	p.watchers[w] = struct{}{}
-}
-
-func (p *Partition) unwatch(w anyWatcher) {
-	p.watchMu.Lock()
-	defer p.watchMu.Unlock()
-	delete(p.watchers, w)
 }

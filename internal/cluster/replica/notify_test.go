@@ -17,7 +17,7 @@ func TestChangeThatOverlapsADelayedOneWakesTheFetch(t *testing.T) {
 	session.mu.Lock() // stops add after it has taken the entry from the partition
 	before := l.p.changes.Load()
 	var adding sync.WaitGroup
-	adding.Go(func() { new(Notifications).add(l.p, true) })
+	adding.Go(func() { new(Notifications).add(l.p, allWatchers) })
 	eventually.True(t, "the first change", func() bool { return l.p.changes.Load() > before })
 	l.p.notify()
 	session.mu.Unlock()

@@ -35,6 +35,8 @@ type ParkOptions struct {
 	Timeout    time.Duration
 	Ready      ReadyFunc
 	Done       func(expired bool)
+	// IgnoresAppends says that an append cannot make the operation ready, unless it moves the high watermark.
+	IgnoresAppends bool
 	// Confirm, if set, is called whenever Ready has returned true, and the operation ends only if it returns true as
 	// well. It may read the disk, because a goroutine that has made a change neither runs it nor waits for it.
 	Confirm func() bool
@@ -112,7 +114,7 @@ func (op *parkedOp) add(partitions []*Partition) (ready bool) {
 	watches := make([]parkedWatch, 0, len(partitions))
 	for i := 0; i < len(partitions) && (!ready || op.Confirm != nil); i++ {
 		watches = append(watches, parkedWatch{op: op, partition: partitions[i], index: op.watching})
-		partitions[i].watch(&watches[i])
+		partitions[i].watch(&watches[i], op.audience())
 		ready = op.Ready(op.watching) || ready
 		op.watching++
 	}
@@ -120,6 +122,13 @@ func (op *parkedOp) add(partitions []*Partition) (ready bool) {
 		op.watches = append(op.watches, watches)
 	}
 	return ready
+}
+
+func (op *parkedOp) audience() audience {
+	if op.IgnoresAppends {
+		return allWatchers
+	}
+	return logEndWatchers
 }
 
 func (op *parkedOp) confirmed() bool { return op.Confirm == nil || op.Confirm() }

@@ -52,6 +52,35 @@ func TestWatchersWakeOnlyForWhatTheyCanSee(t *testing.T) {
 	expect("a new epoch", 1)
 }
 
+func TestAppendsDoNotWakeEarlierAppends(t *testing.T) {
+	const appends = 100
+	w := newTestCluster(t, 0)
+	w.setFlushMessages(1)
+	l := w.leader()
+	m := NewManager(Options{NodeID: self, Timer: RealTimer})
+	checks, acknowledged := 0, 0
+	for range appends {
+		info := l.write(1)
+		m.ParkWith(t.Context(), ParkOptions{Partitions: []*Partition{l.p}, Timeout: time.Hour, IgnoresAppends: true,
+			Ready: func(int) bool {
+				checks++
+				done, _ := l.p.Replicated(info.LeaderEpoch, info.LastOffset)
+				return done
+			},
+			Resume: func(fn func()) { fn() }, Done: func(bool) { acknowledged++ }})
+	}
+	if checks != appends {
+		t.Errorf("%d appends were checked %d times", appends, checks)
+	}
+	for range appends {
+		w.fetchTwice(1, 2)
+	}
+	l.flush()
+	if acknowledged != appends {
+		t.Errorf("%d of %d appends were acknowledged", acknowledged, appends)
+	}
+}
+
 func TestAChangeIsCheckedInItsPartitionAlone(t *testing.T) {
 	var all []*Partition
 	for range 4 {

@@ -79,7 +79,7 @@ type Partition struct {
 	spawn    func(flush func()) // starts it; simulations replace it to choose when it runs
 
 	watchMu      locks.Mutex // guards watchers and cleanEntries
-	watchers     map[anyWatcher]struct{}
+	watchers     watcherSet
 	cleanEntries []*SessionEntry // the entries of the fetch sessions that skip this partition until it changes
 	changes      atomic.Uint64   // counts the calls of markDirty and notify; written under watchMu
 
@@ -106,7 +106,7 @@ type State struct {
 
 func newPartition(topic string, id kafka.UUID, partition, nodeID int32) *Partition {
 	return &Partition{Topic: topic, TopicID: id, ID: partition, nodeID: nodeID,
-		logger: slog.New(slog.DiscardHandler), state: noState(), watchers: map[anyWatcher]struct{}{},
+		logger: slog.New(slog.DiscardHandler), state: noState(),
 		spawn: func(flush func()) { go flush() }, streams: new(readpool.Streams)}
 }
 

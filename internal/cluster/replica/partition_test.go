@@ -348,8 +348,8 @@ func TestParkedOperations(t *testing.T) {
 		if done.Load() != 2 || expired.Load() != 1 {
 			t.Errorf("after the timeout: %d done, %d expired, want 2 and 1", done.Load(), expired.Load())
 		}
-		if len(p.watchers) != 0 {
-			t.Errorf("%d watchers are left", len(p.watchers))
+		if left := p.watchers.appendTo(nil, allWatchers); len(left) != 0 {
+			t.Errorf("%d watchers are left", len(left))
 		}
 	})
 }

@@ -82,7 +82,7 @@ func (p *Partition) Read(r ReadRequest) (ReadResult, error) {
 		return log, err
 	}, func(log *commitlog.Log) (err error) {
 		if plan.effect.moved || plan.effect.changed {
-			r.Notifications.add(p, plan.effect.moved)
+			r.Notifications.add(p, allWatchersIf(plan.effect.moved))
 		}
 		if r.Offset < plan.upTo { // acknowledgments must not wait for a read from the disk
 			r.Notifications.Send()
@@ -104,7 +104,7 @@ func (p *Partition) Read(r ReadRequest) (ReadResult, error) {
 		return err
 	})
 	if decidedStart {
-		r.Notifications.add(p, false)
+		r.Notifications.add(p, noWatchers)
 	}
 	if plan.result.Slice.SizeBytes == 0 { // the last attempt may have ended in planRead
 		slice.Release()

@@ -23,7 +23,7 @@ func (p *Partition) apply(s State) (err error) {
 	}
 	moved := p.watched() != before
 	p.mu.Unlock()
-	p.changed(moved)
+	p.changed(allWatchersIf(moved))
 	return err
 }
 

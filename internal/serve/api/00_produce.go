@@ -235,7 +235,7 @@ func (a *API) acknowledge(p *produceState) {
 		p.send()
 	}
 	a.Replicas.ParkWith(p.c.ctx, replica.ParkOptions{Partitions: partitions, Timeout: timeout, Ready: ready,
-		Resume: p.c.request.Resume, Done: func(expired bool) {
+		IgnoresAppends: true, Resume: p.c.request.Resume, Done: func(expired bool) {
 			if expired {
 				go complete() // it may wait for a flush, which must not delay the connection's earlier responses
 				return
