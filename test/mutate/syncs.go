@@ -15,6 +15,7 @@ var productPackages = []string{".", "./cmd/...", "./internal/...", "./vfs"}
 // that merely contains a sync, such as vfs.WriteFileAtomic, gets one mutant for all its callers.
 var syncFunction = regexp.MustCompile(`^(` +
 	`(os|syscall|golang.org/x/sys/unix)\.(Sync|Syncfs|Fsync|Fdatasync)|` +
+	`tidemark/vfs\.(fsync|durableSync)|` +
 	`tidemark/(vfs|internal/offline/.*|test/mutate/testdata/.*)\.[sS]ync([A-Z]\w*)?|` +
 	`tidemark/internal/(storage/.*|cluster/metadata/metalog)\.([sS]ync|[fF]lush)([A-Z]\w*)?` +
 	`)$`)
