@@ -112,7 +112,8 @@ func (p *Producer) Options() []kgo.Opt {
 	options := append(p.requestOptions(),
 		kgo.ProducerLinger(p.clampMillis("linger.ms", 0, time.Minute)),
 		kgo.MaxBufferedBytes(int(p.Int("buffer.memory"))), kgo.MaxBufferedRecords(math.MaxInt32),
-		kgo.BrokerMaxWriteBytes(int32(requestBytes+headerBytes+SmallestBatch)), p.BatchLimit(int(requestBytes)),
+		kgo.BrokerMaxWriteBytes(int32(requestBytes+headerBytes+SmallestBatch)),
+		kgo.ProducerBatchMaxBytes(p.BatchLimit(int(requestBytes))),
 		kgo.ProduceRequestTimeout(max(p.Millis("request.timeout.ms"), minTimeout)),
 		kgo.RecordDeliveryTimeout(p.clampMillis("delivery.timeout.ms", time.Second, forever)),
 		kgo.RecordRetries(int(p.Int("retries"))), kgo.RecordPartitioner(p.partitioner()),
@@ -137,11 +138,11 @@ func (p *Producer) RetryPause() kgo.Opt {
 	return kgo.MetadataMinAge(p.clampMillis("retry.backoff.ms", minMetadataAge, maxAge))
 }
 
-// BatchLimit returns an option that keeps batches to batch.size, or to the size of a batch with the tool's largest
-// record if that is more. The library rejects a record above the limit, so Options allows up to max.request.size.
-func (p *Producer) BatchLimit(largest int) kgo.Opt {
+// BatchLimit returns batch.size, or the size of a batch with the tool's largest record if that is more. The library
+// rejects a record above its limit, so Options allows up to max.request.size.
+func (p *Producer) BatchLimit(largest int) int32 {
 	limit := min(max(p.Int("batch.size"), int64(largest)), p.Int("max.request.size"), maxFrameBytes)
-	return kgo.ProducerBatchMaxBytes(int32(max(limit, SmallestBatch)))
+	return int32(max(limit, SmallestBatch))
 }
 
 func (p *Producer) partitioner() kgo.Partitioner {

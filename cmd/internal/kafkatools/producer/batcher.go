@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -22,6 +23,7 @@ import (
 // records while it is sending, so that the caller can send the failed ones again in their order.
 type batcher struct {
 	client      *kgo.Client
+	limit       atomic.Int32  // bytes in a batch
 	partitioned chan struct{} // signals that a record has a partition, or has failed
 	progress    chan struct{} // signals that a batch was acknowledged
 	records     []kgo.Record  // reused by each call of produce
@@ -37,14 +39,35 @@ type connectionTrouble struct {
 	lastLoss    *cli.Failure // nil if lost is 0
 }
 
-func newBatcher(open func(...kgo.Opt) (*kgo.Client, error), batchLimit kgo.Opt) (_ *batcher, err error) {
+func newBatcher(open func(...kgo.Opt) (*kgo.Client, error), limit int32, acks int16) (_ *batcher, err error) {
 	b := &batcher{partitioned: make(chan struct{}, 1), progress: make(chan struct{}, 1)}
+	b.limit.Store(limit)
+	hooks := []kgo.Hook{b}
+	if acks == 0 {
+		hooks = append(hooks, refreshOnDisconnect{b})
+	}
 	// The library's delivery timeout counts from a record's timestamp, which a user may choose.
-	b.client, err = open(batchLimit, kgo.ManualFlushing(), kgo.RecordDeliveryTimeout(0), kgo.WithHooks(b))
+	b.client, err = open(kgo.ProducerBatchMaxBytesFn(func(string) int32 { return b.limit.Load() }), kgo.ManualFlushing(),
+		kgo.RecordDeliveryTimeout(0), kgo.WithHooks(hooks...))
 	if err != nil {
 		return nil, err
 	}
 	return b, nil
+}
+
+// setLimit changes the batch limit, and keeps the connections. It is not for an idempotent producer, because the library
+// also forgets the topic's sequence numbers.
+func (b *batcher) setLimit(topic string, limit int32) {
+	b.limit.Store(limit)
+	b.client.PurgeTopicsFromProducing(topic)
+}
+
+// refreshOnDisconnect is for acks=0, where a broker reports outdated metadata only by closing the connection.
+type refreshOnDisconnect struct{ batcher *batcher }
+
+// OnBrokerDisconnect implements kgo.HookBrokerDisconnect.
+func (r refreshOnDisconnect) OnBrokerDisconnect(kgo.BrokerMetadata, net.Conn) {
+	r.batcher.client.ForceMetadataRefresh()
 }
 
 // result is the outcome of one record. The partition is also set if the record has failed.

@@ -3,8 +3,10 @@ package producer
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/iotest"
 	"time"
@@ -15,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/test/harness/eventually"
 	"tidemark/test/harness/must"
 	"tidemark/tidemarktest"
 )
@@ -84,6 +87,70 @@ func TestOnlyTheBadLineFails(t *testing.T) {
 		if got := storedKeys(t, b); !slices.Equal(got, slices.Concat(first, last)) {
 			t.Errorf("%+v: the %d stored records are not the other lines in their order", c, len(got))
 		}
+	}
+}
+
+func TestLongLinesWithoutAcks(t *testing.T) {
+	b := brokerWithConfigs(t, 1, map[string]string{"max.message.bytes": "100000"})
+	var input strings.Builder
+	var want []string
+	for i, valueBytes := range []int{20_000, 90_000, 30_000} {
+		lines, keys := numberedLines(3000*i, 3000*(i+1))
+		fmt.Fprintf(&input, "long\t%s\n%s", strings.Repeat("x", valueBytes), lines)
+		want = slices.Concat(want, []string{"long"}, keys)
+	}
+	said := produceWith(t.Context(), b, ConsoleTool, input.String(), keyedLines+"--request-required-acks 0")
+	eventually.True(t, "all lines", func() bool { return len(storedKeys(t, b)) >= len(want) })
+	if got := storedKeys(t, b); said != "" || !slices.Equal(got, want) {
+		t.Errorf("the %d stored records are not the lines in their order:\n%.1000s", len(got), said)
+	}
+}
+
+// startConsole runs the console producer on topic t, until wait is called.
+func startConsole(t *testing.T, b *tidemarktest.Broker, flags string) (input io.Writer, wait func() string) {
+	r, w := io.Pipe()
+	var out transcript
+	var running sync.WaitGroup
+	running.Go(func() {
+		ConsoleTool.Run(t.Context(), &cli.Env{Stdin: r, Stdout: io.Discard, Stderr: &out, Now: time.Now},
+			strings.Fields("--topic t --timeout 0 --bootstrap-server "+b.Addr()+" "+keyedLines+flags))
+	})
+	return w, func() string {
+		must.Succeed(t, w.Close())
+		running.Wait()
+		return out.String()
+	}
+}
+
+func TestTopicThatIsCreatedAgainGetsLines(t *testing.T) {
+	for _, acks := range []string{"-1", "1", "0"} {
+		b := brokerWithConfigs(t, 1, nil)
+		input, wait := startConsole(t, b, "--request-required-acks "+acks)
+		fmt.Fprintln(input, "old\tvalue")
+		eventually.True(t, "the first line", func() bool { return len(storedKeys(t, b)) == 1 })
+		client := must.Value(kgo.NewClient(kgo.SeedBrokers(b.Addr())))
+		_, err := kadm.NewClient(client).DeleteTopic(t.Context(), "t")
+		client.Close()
+		must.Succeed(t, err, b.CreateTopic(t.Context(), "t", 1, nil))
+		fmt.Fprintln(input, "new\tvalue")
+		eventually.True(t, "a line in the new topic with acks="+acks, func() bool {
+			if acks == "0" { // the producer learns of the change only by losing lines
+				fmt.Fprintln(input, "new\tvalue")
+			}
+			return len(storedKeys(t, b)) > 0
+		})
+		if said := wait(); strings.Contains(said, "ERROR") {
+			t.Errorf("acks=%s:\n%.1000s", acks, said)
+		}
+	}
+}
+
+func TestRetryWithoutIdempotenceWarns(t *testing.T) {
+	b := brokerWithConfigs(t, 1, nil)
+	b.Inject(kmsg.Produce, tidemarktest.Fault{Drop: true, After: true, Times: 1})
+	said := produceWith(t.Context(), b, ConsoleTool, "k\tv\n", keyedLines+"--request-required-acks 1")
+	if got := storedKeys(t, b); len(got) != 2 || !strings.Contains(said, "duplicates") {
+		t.Errorf("%d records are stored after:\n%.1000s", len(got), said)
 	}
 }
 

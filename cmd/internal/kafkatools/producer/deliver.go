@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -24,6 +25,14 @@ func (s *sender) deliver(ctx context.Context, records []timedRecord) error {
 			return s.allFailed(records, cli.AsFailure(err))
 		}
 		results, trouble := b.produce(ctx, s.topic, records, time.Until(deadline))
+		stalled := b.isClosed()
+		if !stalled && slices.ContainsFunc(results, s.needsNewBatcher) {
+			b.client.Close()
+		}
+		if trouble.lost > 0 && !s.conf.Idempotent {
+			s.env.Log("WARN", senderLogger, fmt.Sprintf("Got no produce response on topic %s, so retries can write "+
+				"duplicates: %s", s.topic, trouble.lastLoss.Message))
+		}
 		lost += trouble.lost
 		// The library starts a new producer epoch after a failure, so the broker would not recognize a duplicate.
 		mayResend := lost == 0 || !s.conf.Idempotent && lost <= s.conf.Int("retries")
@@ -46,7 +55,7 @@ func (s *sender) deliver(ctx context.Context, records []timedRecord) error {
 		if len(again)+len(rejected) < len(records) {
 			deadline = time.Now().Add(s.deliveryTimeout)
 		}
-		if b.isClosed() || !s.backOff(ctx, tries) || time.Now().After(deadline) {
+		if stalled || !s.backOff(ctx, tries) || time.Now().After(deadline) {
 			return s.expire(ctx, again)
 		}
 		records = again.records()
@@ -54,17 +63,38 @@ func (s *sender) deliver(ctx context.Context, records []timedRecord) error {
 	return nil
 }
 
-// batcherFor returns the batcher that keeps to batch.size, unless a record needs a larger batch. The library's limit is
-// fixed for the life of a client, and it rejects a record above it.
+// batcherFor returns a batcher whose batch limit suits the records. The library rejects a record above that limit, and
+// fills batches up to it. So the limit is only raised to the largest record, which the topic has to accept anyway.
 func (s *sender) batcherFor(records []timedRecord) (_ *batcher, err error) {
-	b, limit := &s.small, 0
-	if slices.ContainsFunc(records, func(r timedRecord) bool { return int64(r.maxSize()) > s.batchSize }) {
-		b, limit = &s.large, int(s.maxRequestBytes)
+	largest := 0
+	for _, r := range records {
+		largest = max(largest, r.maxSize())
 	}
-	if *b == nil || (*b).isClosed() {
-		*b, err = newBatcher(s.open, s.conf.BatchLimit(limit))
+	limit := s.conf.BatchLimit(largest)
+	switch b := s.batcher; {
+	case b == nil || b.isClosed():
+	case s.conf.Acks == 0:
+		// No response would tell that a batch is too large, and a second connection could overtake the first.
+		if limit > b.limit.Load() || len(records) > 1 && limit < b.limit.Load() {
+			b.setLimit(s.topic, limit)
+		}
+		return b, nil
+	case limit <= b.limit.Load():
+		return b, nil
+	default:
+		b.client.Close()
 	}
-	return *b, err
+	s.batcher, err = newBatcher(s.open, limit, s.conf.Acks)
+	return s.batcher, err
+}
+
+// needsNewBatcher reports whether the batcher would fail in the same way again. The library does not adopt the id of a
+// topic that was created again, and a raised limit may be above the topic's.
+func (s *sender) needsNewBatcher(r result) bool {
+	if r.err == nil {
+		return false
+	}
+	return errors.Is(r.err, kerr.UnknownTopicID) || isTooLarge(r.err) && s.batcher.limit.Load() > s.conf.BatchLimit(0)
 }
 
 type failedRecord struct {
@@ -90,14 +120,15 @@ func (f failedRecords) byPartition() map[int32]failedRecords {
 	return groups
 }
 
-// isOutage reports whether an error only means that no leader could be reached.
+// isOutage reports whether an error only means that no leader of the current topic could be reached.
 func (s *sender) isOutage(err error, trouble connectionTrouble) bool {
 	if cli.AuthFailure(err) != nil {
 		return s.env.IsLoginOutage(err)
 	}
 	coded, ok := errors.AsType[*kerr.Error](err)
 	return !ok || coded == kerr.LeaderNotAvailable || coded == kerr.CoordinatorLoadInProgress ||
-		coded == kerr.CoordinatorNotAvailable || trouble.unreachable && cli.Retriable(coded.Code)
+		coded == kerr.CoordinatorNotAvailable || coded == kerr.UnknownTopicID ||
+		trouble.unreachable && cli.Retriable(coded.Code)
 }
 
 // failure converts the library's error to the exception of Kafka's producer.

@@ -82,7 +82,8 @@ func (r *perfRun) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	options := append(conf.Options(), conf.BatchLimit(r.largestBatch()), kgo.WithHooks(r.metrics))
+	options := append(conf.Options(), kgo.ProducerBatchMaxBytes(conf.BatchLimit(r.largestBatch())),
+		kgo.WithHooks(r.metrics))
 	if r.client, err = cli.NewClient(r.env, cli.Producer, r.settings, options...); err != nil {
 		return err
 	}

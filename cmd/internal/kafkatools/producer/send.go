@@ -20,6 +20,7 @@ import (
 
 const (
 	producerLogger     = "org.apache.kafka.clients.producer.internals.ErrorLoggingCallback"
+	senderLogger       = "org.apache.kafka.clients.producer.internals.Sender"
 	recordOverheadMax  = 21      // maximum framing bytes per record
 	maxPendingBytes    = 4 << 20 // enough to keep the library's pipeline full for many round trips
 	chunkQueue         = 64      // chunks of input that wait for the sender
@@ -42,8 +43,8 @@ type sender struct {
 	failed   int64        // records that were not delivered
 	advised  bool         // the hint for a rejection was printed
 
-	open         func(...kgo.Opt) (*kgo.Client, error)
-	small, large *batcher // nil until needed; see batcherFor
+	open    func(...kgo.Opt) (*kgo.Client, error)
+	batcher *batcher // nil until needed; see batcherFor
 
 	pending      []timedRecord
 	pendingBytes int64     // an upper bound for the size of pending in a batch
@@ -108,14 +109,12 @@ func newSender(env *cli.Env, conf *clientconf.Producer, client *kgo.Client, topi
 
 func (s *sender) close() {
 	s.client.Close()
-	for _, b := range []*batcher{s.small, s.large} {
-		if b != nil && !b.isClosed() {
-			b.client.Close()
-		}
+	if s.batcher != nil && !s.batcher.isClosed() {
+		s.batcher.client.Close()
 	}
 }
 
-// stopGrace is how long the records that were read before a signal may take to reach the broker.
+// stopGrace is how long the records that were added before a signal may take to reach the broker.
 const stopGrace = 5 * time.Second
 
 // withGrace returns a context that ends stopGrace after ctx does. If no broker can be reached, it ends together with
@@ -217,6 +216,10 @@ func (s *sender) add(ctx context.Context, r timedRecord) error {
 			"a call to initTransactions", s.topic, partition)
 	}
 	if s.sync {
+		return s.deliver(ctx, []timedRecord{r})
+	}
+	if s.conf.Acks == 0 && int64(r.maxSize()) > s.batchSize { // if it is too large, no other record may be lost with it
+		s.flush(ctx)
 		return s.deliver(ctx, []timedRecord{r})
 	}
 	size := r.maxSizeInBatch()
