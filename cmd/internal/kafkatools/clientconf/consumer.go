@@ -117,13 +117,13 @@ func (c *Consumer) remoteAssignor() kgo.GroupBalancer {
 // Options returns the connection and fetch options. The caller must apply max.poll.records.
 func (c *Consumer) Options() []kgo.Opt {
 	const defaultFrameBytes, shortestWait = 100 << 20, 10 * time.Millisecond
-	fetchBytes := c.clamp("fetch.max.bytes", 0, maxFrameBytes/2)
+	fetchBytes := c.clamp("fetch.max.bytes", 1, maxFrameBytes/2)
 	options := append(c.connectionOptions(),
 		kgo.ConsumeResetOffset(c.reset), kgo.Rack(c.Text("client.rack")),
 		kgo.RetryTimeout(max(c.Millis("default.api.timeout.ms"), time.Millisecond)), // 0 would mean no limit
 		kgo.FetchMinBytes(int32(c.Int("fetch.min.bytes"))),
 		kgo.FetchMaxBytes(int32(fetchBytes)), kgo.BrokerMaxReadBytes(int32(max(2*fetchBytes, defaultFrameBytes))),
-		kgo.FetchMaxPartitionBytes(int32(c.Int("max.partition.fetch.bytes"))),
+		kgo.FetchMaxPartitionBytes(int32(c.clamp("max.partition.fetch.bytes", 1, maxFrameBytes))),
 		kgo.FetchMaxWait(c.clampMillis("fetch.max.wait.ms", shortestWait, forever)),
 	)
 	if c.readsCommitted() {

@@ -46,7 +46,7 @@ func newBatcher(open func(...kgo.Opt) (*kgo.Client, error), limit int32, acks in
 	if acks == 0 {
 		hooks = append(hooks, refreshOnDisconnect{b})
 	}
-	// The library's delivery timeout counts from a record's timestamp, which a user may choose.
+	// closeWhenStalled replaces the library's delivery timeout, which does not end a request that is in flight.
 	b.client, err = open(kgo.ProducerBatchMaxBytesFn(func(string) int32 { return b.limit.Load() }), kgo.ManualFlushing(),
 		kgo.RecordDeliveryTimeout(0), kgo.WithHooks(hooks...))
 	if err != nil {
