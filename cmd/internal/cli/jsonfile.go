@@ -20,7 +20,8 @@ func ReadJSONFile(env *Env, option *Option) (string, error) {
 		return "", err
 	}
 	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal([]byte(text), new(json.RawMessage))); ok {
-		at := max(int(syntax.Offset)-1, 0)
+		_, width := utf8.DecodeLastRuneInString(text[:syntax.Offset]) // the offset is after the character
+		at := int(syntax.Offset) - width
 		line := text[strings.LastIndexByte(text[:at], '\n')+1 : at]
 		position := fmt.Sprintf("%s: line %d, column %d", name, 1+strings.Count(text[:at], "\n"),
 			1+utf8.RuneCountInString(line))

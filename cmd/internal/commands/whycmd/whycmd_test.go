@@ -39,7 +39,7 @@ func TestWhyOnDirectories(t *testing.T) {
 	for flags, message := range map[string]string{
 		"--group typo": `no group "typo"`, "--group g-classik": `mean "g-classic"`,
 		"--topic t-aa": `mean "t-a"`, "--topic typo": "no partition here matches", "--topic [": "syntax error",
-		"--about disc": "choose consumers", "--for -1s": "negative", "--for 5": "missing unit",
+		"--about disc": "choose consumers", "--for -1s": "negative", "--for 5": "a duration",
 		"--token-file x": "either DIR", node + "/absent": "no such file",
 	} {
 		expectWhy(t, flags+" "+node, 2, "", message)
