@@ -1,8 +1,12 @@
 package keystore
 
 import (
+	"crypto/ed25519"
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/asn1"
 	"runtime"
 	"slices"
 	"strings"
@@ -15,7 +19,6 @@ import (
 
 func TestLimitedIssuerCannotNameAForbiddenHost(t *testing.T) {
 	behindNothing := extension(extAlternativeNames, false, seq([]byte{0, 0}, general("dns:kafka.c.org")))
-	mapped := named("ip:::ffff:10.0.0.1")
 	for i, c := range []struct {
 		subtree  string
 		names    change
@@ -30,9 +33,6 @@ func TestLimitedIssuerCannotNameAForbiddenHost(t *testing.T) {
 		{"!dns:.c.org", named("dns:*.org"), "c.org", true},
 		{"!dns:c.org", named("dns:*.a*.org"), "kafka.a.org", true},
 		{"!dns:kafka.c.org", named("dns:*.org"), "c.org", true},
-		{"!ip:10.0.0.0/8", mapped, "10.0.0.1", false},
-		{"ip:::/0", mapped, "10.0.0.1", false},
-		{"!ip:11.0.0.0/8", mapped, "10.0.0.1", true},
 	} {
 		ca := certs.NewCA(t)
 		server := ca.Issue(t, "issuer", certs.Authority, limited(c.subtree)).Issue(t, "A Broker", c.names)
@@ -42,6 +42,18 @@ func TestLimitedIssuerCannotNameAForbiddenHost(t *testing.T) {
 		if (err == nil) != c.accepted || err != nil && !strings.Contains(err.Error(), "name constraints") {
 			t.Errorf("case %d, %s under %s: %v", i, c.host, c.subtree, err)
 		}
+	}
+}
+
+// Such an address would match the host 10.0.0.1, but not a name constraint for IPv4.
+func TestIPv4MappedAddressIsNotParsed(t *testing.T) {
+	public, private, err := ed25519.GenerateKey(nil)
+	must.Succeed(t, err)
+	template := &x509.Certificate{ExtraExtensions: []pkix.Extension{
+		{Id: asn1.ObjectIdentifier{2, 5, 29, 17}, Value: seq(general("ip:::ffff:10.0.0.1"))}}}
+	_, err = x509.ParseCertificate(must.Value(x509.CreateCertificate(rand.Reader, template, template, public, private)))
+	if err == nil || !strings.Contains(err.Error(), "IPv4-mapped") {
+		t.Errorf("got %v", err)
 	}
 }
 

@@ -10,7 +10,7 @@
 //
 // Name constraints are stricter than in Java, which accepts an excluded subject if it uses another ASN.1 string type,
 // and drops a permitted subtree that a subordinate issuer excludes. Here the constraints also cover every host that a
-// wildcard can match, and IPv4-mapped IPv6 addresses.
+// wildcard can match.
 //
 // The package parses the stores itself (RFC 7292, 8018 and 2268), because it must find the same keys and trusted
 // certificates as Java. go-pkcs12 does not show which certificates Java trusts in a file that also holds a key.

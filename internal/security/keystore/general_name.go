@@ -86,11 +86,6 @@ func constrainedNames(c *x509.Certificate) (names []generalName) {
 	for e := range extensionOf(c, extAlternativeNames).children {
 		names = append(names, parseGeneralName(e))
 	}
-	for _, address := range c.IPAddresses {
-		if short := address.To4(); short != nil && len(address) == net.IPv6len { // ::ffff:10.0.0.1 equals 10.0.0.1
-			names = append(names, generalName{kind: kindIP, value: string(short)})
-		}
-	}
 	for _, a := range c.Subject.Names {
 		text, _ := a.Value.(string)
 		if a.Type.String() == oidEmail && text != "" && !hasExtension(c, extAlternativeNames) {
