@@ -55,8 +55,8 @@ func newBatcher(open func(...kgo.Opt) (*kgo.Client, error), limit int32, acks in
 	return b, nil
 }
 
-// setLimit changes the batch limit, and keeps the connections. It is not for an idempotent producer, because the library
-// also forgets the topic's sequence numbers.
+// setLimit changes the batch limit, and keeps the connections. It is not for an idempotent producer, because the
+// library also forgets the topic's sequence numbers.
 func (b *batcher) setLimit(topic string, limit int32) {
 	b.limit.Store(limit)
 	b.client.PurgeTopicsFromProducing(topic)
