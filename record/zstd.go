@@ -56,13 +56,13 @@ func (z *zstdEncoder) add(dst, part []byte, last bool) ([]byte, error) {
 	return dst, err
 }
 
-// zstdSpeed maps a level of libzstd to one of the library's four. On batches of JSON, log lines and binary records, the
+// zstdSpeed maps a level of libzstd to one of the library's. On batches of JSON, log lines and binary records, the
 // fastest compresses as well as libzstd's default level, and on prose about 6 % worse. The next takes twice as long.
 func zstdSpeed(level int) zstd.EncoderLevel {
 	if level <= zstdDefaultLevel {
 		return zstd.SpeedFastest
 	}
-	return zstd.EncoderLevelFromZstd(level)
+	return min(zstd.EncoderLevelFromZstd(level), zstd.SpeedBestCompression) // the next needs 30 MB for each encoder
 }
 
 func takeZstdEncoder(speed zstd.EncoderLevel) (*zstd.Encoder, error) {
