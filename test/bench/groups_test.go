@@ -38,6 +38,8 @@ type groupMember struct {
 	group string
 	id    string
 	round int
+
+	sessionMs int32 // 0 means a minute
 }
 
 func rebalances(b *testing.B, addr, group string, n int) {
@@ -84,7 +86,7 @@ func (m *groupMember) join() (*kmsg.JoinGroupResponse, error) {
 		r := kmsg.NewPtrJoinGroupRequest()
 		r.SetVersion(5)
 		r.Group, r.MemberID, r.ProtocolType = m.group, m.id, "consumer"
-		r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = 60_000, 60_000
+		r.SessionTimeoutMillis, r.RebalanceTimeoutMillis = cmp.Or(m.sessionMs, 60_000), 60_000
 		metadata := fmt.Appendf([]byte("\x00\x00\x00\x00\x00\x01\x00\x01t\x00\x00\x00\x08"), "%08d", m.round)
 		r.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: metadata}}
 		answer, err := ask[*kmsg.JoinGroupResponse](m.link, r)

@@ -88,8 +88,9 @@ func (w *wire) receive(flexible bool) (body []byte, err error) {
 	return w.body[min(skip, n):], nil
 }
 
-// ask sends a request and reads its response, of type R.
+// ask sends a request and reads its response, of type R. The response is never nil.
 func ask[R kmsg.Response](w *wire, r kmsg.Request) (answer R, err error) {
+	answer = r.ResponseKind().(R)
 	if err := w.allow(ioTimeout); err != nil {
 		return answer, err
 	}
@@ -97,7 +98,6 @@ func ask[R kmsg.Response](w *wire, r kmsg.Request) (answer R, err error) {
 	if err := w.send(w.out); err != nil {
 		return answer, err
 	}
-	answer = r.ResponseKind().(R)
 	body, err := w.receive(answer.IsFlexible())
 	if err != nil {
 		return answer, err
