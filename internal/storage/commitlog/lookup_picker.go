@@ -29,13 +29,14 @@ func (p *segmentPicker) next() (c segment.Candidate, ok bool, err error) {
 	if p.nextLocal == 0 && !p.remote.empty() {
 		c, ok, err = p.pickRemote()
 	}
+	remote := ok
 	if !ok && err == nil {
 		c, ok, err = p.pickLocal()
 	}
 	if ok {
 		p.trace.SegmentsSearched++
 		p.trace.SegmentBase = c.Segment.BaseOffset()
-		p.trace.Remote = c.Segment.CachedInfo().Remote
+		p.trace.Remote = remote
 	}
 	return c, ok, err
 }

@@ -18,6 +18,8 @@ type backend interface {
 	searchTimeIndex(q summary.Query, end int64) (scanStart, error)
 	// prefetchBatch announces that the batch in the bytes [pos, end) is about to be decoded.
 	prefetchBatch(pos, end int64) error
+	// maxPrefetchedInterval is the length in bytes up to which a scan reads its index intervals at once.
+	maxPrefetchedInterval() int64
 
 	// firstCheckLocked raises the [trustLevel] of the indexes from unchecked to at least endsChecked. The caller
 	// holds checkMu.
@@ -59,6 +61,9 @@ func (s localSegment) prefetchBatch(_, _ int64) error { return nil }
 func (s localSegment) noteScan(int64)                 {}
 func (s localSegment) noteCorruption(corruptionList)  {}
 func (s localSegment) allCorruption() corruptionList  { return s.knownCorruption() }
+
+// With the default index.interval.bytes, a longer interval has large batches, of which a scan may need only the headers.
+func (s localSegment) maxPrefetchedInterval() int64 { return 2 * closeBatchBytes }
 
 func (s localSegment) describe(info CachedInfo) CachedInfo          { return info }
 func (s localSegment) extent(end, next int64) (int64, int64, error) { return end, next, nil }

@@ -83,7 +83,7 @@ func (s *Segment) findLargest(end int64) (TimestampOffset, bool, error) {
 
 // seekNear is like seek, but where offset index entries are far apart, it uses the timestamp summary to get closer.
 func (s *Segment) seekNear(offset, end int64) (scanner, error) {
-	sc, err := s.seek(offset, end, scanOptions{skipCorruption: true})
+	sc, err := s.seek(offset, end, scanOptions{intervals: 1, skipCorruption: true})
 	if err != nil || end-sc.entry.Pos <= smallLogBytes {
 		return sc, err
 	}

@@ -16,7 +16,7 @@ import (
 	"tidemark/vfs"
 )
 
-// coldSegment is a file system with one segment of 1 GiB, whose log is computed on demand. It counts the requests that
+// coldSegment is a file system with one segment, whose log is computed on demand. It counts the requests that
 // would reach a disk below a page cache without read-ahead.
 type coldSegment struct {
 	vfs.FS
@@ -25,6 +25,7 @@ type coldSegment struct {
 
 	cached   map[cachedPage]bool
 	requests int
+	logCalls int // reads of the log, and advice for it
 }
 
 type cachedPage struct {
@@ -47,18 +48,21 @@ func burstyTraffic(batches int, maxStepMs float64) traffic {
 	}
 }
 
-func newColdSegment(t *testing.T, batchBytes int, next traffic) *coldSegment {
+func newColdSegment(t *testing.T, batchBytes int, logBytes int64, next traffic) *coldSegment {
 	c := &coldSegment{FS: newDisk(t).Mem, batch: sized(t, 0, batchBytes, 1), cached: map[cachedPage]bool{}}
 	var offsetIndex, timeIndex []byte
 	be, sum, now, offset, indexed := binary.BigEndian, summary.New(0), 1e12, int64(0), int64(0)
-	for c.size() < 1<<30 {
+	indexedPos := int64(0)
+	for c.size() < logBytes {
 		ts, pos := int64(now), c.size()
 		c.times, c.offsets = append(c.times, ts), append(c.offsets, offset)
 		sum.Add(summary.Batch{Pos: pos, BaseOffset: offset, LastOffset: offset, Smallest: ts, Largest: ts})
-		if pos > 0 {
+		hasEntry := pos-indexedPos > 4096
+		if hasEntry {
+			indexedPos = pos
 			offsetIndex = be.AppendUint32(be.AppendUint32(offsetIndex, uint32(offset)), uint32(pos))
 		}
-		if pos > 0 && ts > indexed {
+		if hasEntry && ts > indexed {
 			timeIndex, indexed = be.AppendUint32(be.AppendUint64(timeIndex, uint64(ts)), uint32(c.offsetFor(ts))), ts
 		}
 		ms, offsets := next()
@@ -109,6 +113,9 @@ type coldSegmentFile struct {
 
 // WillNeed counts a request for each run of missing pages.
 func (f coldSegmentFile) WillNeed(pos, n int64) error {
+	if strings.HasSuffix(f.name, layout.Log) {
+		f.of.logCalls++
+	}
 	for p, inRun := (cachedPage{f.name, pos / pageBytes}), false; p.number*pageBytes < pos+n; p.number++ {
 		missing := !f.of.cached[p]
 		if missing && !inRun {
@@ -148,7 +155,7 @@ func TestColdLookupNeedsFewDiskReads(t *testing.T) {
 		{"bursts", 4200, burstyTraffic(10_000, 10), 8.5, 5},
 		{"equal timestamps", 4200, burstyTraffic(10_000, 0.05), 10.5, 5}, // a gap in the time index loads the summary
 	} {
-		c, rng := newColdSegment(t, shape.batchBytes, shape.traffic), rand.New(rand.NewPCG(1, 2))
+		c, rng := newColdSegment(t, shape.batchBytes, 1<<30, shape.traffic), rand.New(rand.NewPCG(1, 2))
 		byTime := func(s *Segment) {
 			ts := c.times[rng.IntN(len(c.times))]
 			if rng.IntN(2) == 0 {
@@ -183,5 +190,24 @@ func TestColdLookupNeedsFewDiskReads(t *testing.T) {
 				t.Errorf("want at most %.1f and %.1f", shape.first, shape.later)
 			}
 		}
+	}
+}
+
+func TestLookupAmongSmallBatchesNeedsOneSystemCall(t *testing.T) {
+	const batches = 200
+	for _, batchBytes := range []int{300, 1100, 4000, 8000} {
+		c := newColdSegment(t, batchBytes, batches*int64(batchBytes), func() (float64, int64) { return 10, 1 })
+		s := c.open(t, 0)
+		wantFound(t, s, c.times[batches-1], c.offsets[batches-1]) // the first use checks the indexes
+		for i, ts := range c.times {
+			c.logCalls = 0
+			wantFound(t, s, ts, c.offsets[i])
+			byTime := c.logCalls
+			at, _, err := s.Find(c.offsets[i], c.size())
+			if byOffset := c.logCalls - byTime; at.LastOffset != c.offsets[i] || err != nil || byTime != 1 || byOffset != 1 {
+				t.Fatalf("batch %d of %d bytes: %d calls by time, %d by offset: %+v, %v", i, batchBytes, byTime, byOffset, at, err)
+			}
+		}
+		s.Release()
 	}
 }

@@ -18,9 +18,10 @@ type scanRange struct {
 }
 
 // lookupScan lets a lookup read past Segment.clip, the logical end of a remote segment, because the batch that confirms
-// a time index entry may be there.
+// a time index entry may be there. If timestamps increase, the record is at the latest in the batch that begins the
+// second index interval.
 func lookupScan(hint index.Hint) scanOptions {
-	return scanOptions{pastClip: true, hint: hint, skipCorruption: true}
+	return scanOptions{pastClip: true, hint: hint, intervals: 2, skipCorruption: true}
 }
 
 func (l *timeLookup) closeScanner(sc *scanner) {

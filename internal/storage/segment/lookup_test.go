@@ -7,6 +7,7 @@ import (
 
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/index"
+	"tidemark/record"
 	"tidemark/test/harness/must"
 )
 
@@ -58,7 +59,7 @@ func TestTraceAddsUp(t *testing.T) {
 	}
 	want := Trace{
 		TimeEntry: index.TimeEntry{Timestamp: 1009, Offset: 119}, OffsetEntry: index.OffsetEntry{Offset: 119, Pos: 1800},
-		BatchesScanned: 1 + 3, BatchesDecoded: 2, BytesScanned: 2048,
+		BatchesScanned: 1 + 3, BatchesDecoded: 2, BytesScanned: 2 * (2*600 + record.HeaderSize), // two intervals each
 	}
 	if got != want {
 		t.Errorf("%+v, want %+v", got, want)

@@ -125,6 +125,9 @@ func (s *RemoteSegment) prefetchBatch(pos, end int64) error {
 	return s.prefetch(layout.Log, pos, min(end, pos+trustedLengthBytes))
 }
 
+// maxPrefetchedInterval is 0, because a read beyond the downloaded range would be another request.
+func (s *RemoteSegment) maxPrefetchedInterval() int64 { return 0 }
+
 // prefetchWide handles index entries that are far apart. If the cause is large batches, the scan needs only their
 // headers. Otherwise it needs all bytes up to the match, which is expected at the given fraction of the interval.
 func (s *RemoteSegment) prefetchWide(at scanBounds, share float64) error {

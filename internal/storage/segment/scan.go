@@ -37,6 +37,8 @@ type scanOptions struct {
 	whole    bool          // the caller reads every header up to the end, so large reads waste nothing
 	log      *StableReader // if not nil, the scan reads through it, and fails if bytes change between two reads
 	hint     index.Hint    // where seek should look in the offset index
+	// intervals is the number of index intervals that a scan from seek usually needs, or 0 if that is unknown.
+	intervals int64
 }
 
 // scanner reads the good batches of a part of the log. It adds the segment's state to a batchlog.Reader: with

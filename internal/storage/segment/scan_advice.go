@@ -32,6 +32,19 @@ func (sc *scanner) advise(pos, end int64) error {
 	return nil
 }
 
+// prefetchStart precedes the first read of a scan from an index entry, whose interval has the given length. Between
+// small batches, one read of all that the scan is likely to need replaces both the advice and several small reads.
+func (sc *scanner) prefetchStart(intervalBytes int64) error {
+	if sc.opts.intervals == 0 || intervalBytes <= 0 || intervalBytes > sc.s.backend.maxPrefetchedInterval() {
+		return sc.adviseStart()
+	}
+	n := sc.opts.intervals*intervalBytes + record.HeaderSize
+	if !sc.opts.noAdvice {
+		sc.advised = sc.End() + n
+	}
+	return sc.Scanner().Prefetch(int(n))
+}
+
 // adviseStart precedes the first read of a lookup.
 func (sc *scanner) adviseStart() error {
 	if sc.opts.noAdvice {

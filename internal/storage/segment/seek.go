@@ -43,16 +43,17 @@ func (s *Segment) trySeek(offset, end int64, o scanOptions) (sc scanner, err err
 // openAt is the only function that starts a scan at an offset index entry. It always confirms the entry, because a scan
 // from a wrong position would skip records, or mistake the bytes there for corruption.
 func (sc *scanner) openAt(s *Segment, offsets *index.OffsetIndex, offset, end int64, o scanOptions) error {
-	e, ok, err := floorEntry(offsets, offset, o.hint, s.knownCorruption())
+	in, ok, err := floorInterval(offsets, offset, o.hint, s.knownCorruption())
 	if err != nil {
 		return err
 	}
+	e := in.OffsetEntry
 	if ok && e.Pos <= 0 {
 		return mismatchError(wrongOffsetEntry(e))
 	}
 	*sc = s.scan(e.Pos, end, o)
 	sc.entry = e
-	if err = sc.adviseStart(); ok && err == nil {
+	if err = sc.prefetchStart(min(in.End, end) - e.Pos); ok && err == nil {
 		err = sc.confirmEntry()
 	}
 	if err != nil {
@@ -69,17 +70,18 @@ func (sc *scanner) confirmEntry() error {
 	return err
 }
 
-// floorEntry returns the last entry at or below offset that does not point into known corruption.
-func floorEntry(offsets *index.OffsetIndex, offset int64, hint index.Hint, corrupt corruptionList,
-) (e index.OffsetEntry, ok bool, err error) {
-	for ; ; offset = e.Offset - 1 {
+// floorInterval returns the interval of the last entry at or below offset that does not point into known corruption.
+func floorInterval(offsets *index.OffsetIndex, offset int64, hint index.Hint, corrupt corruptionList,
+) (in index.Interval, ok bool, err error) {
+	for ; ; offset = in.Offset - 1 {
 		if offset == lastEntry {
-			e, ok, err = offsets.Last()
+			in.OffsetEntry, ok, err = offsets.Last()
+			in.End = math.MaxInt64
 		} else {
-			e, ok, err = offsets.LookupNear(offset, hint)
+			in, ok, err = offsets.IntervalOf(offset, hint)
 		}
-		if _, skip := corrupt.at(e.Pos); !ok || !skip {
-			return e, ok, err
+		if _, skip := corrupt.at(in.Pos); !ok || !skip {
+			return in, ok, err
 		}
 	}
 }

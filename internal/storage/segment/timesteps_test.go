@@ -131,7 +131,8 @@ func TestTimeStepsSaveReading(t *testing.T) {
 		if _, ok, err := s.OffsetForTime(999, 0, size, &trace); !ok || err != nil {
 			t.Fatal(ok, err)
 		}
-		if trace.BatchesDecoded != 0 || trace.BytesScanned > 2048 {
+		readAtOnce := size <= s.backend.maxPrefetchedInterval() // zstd makes the batch that small
+		if trace.BatchesDecoded != 0 || trace.BytesScanned > 2048 && !readAtOnce {
 			t.Errorf("%v: %+v", codec, trace)
 		}
 	}
