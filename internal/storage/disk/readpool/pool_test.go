@@ -115,7 +115,7 @@ func TestReadAheadsAreLimitedAndMayPanic(t *testing.T) {
 
 func TestStopwatchAllowsForWorkInMemory(t *testing.T) {
 	var now time.Time
-	s := NewStopwatch(func() time.Time { return now }, 2000)
+	s := NewStopwatch(func() time.Time { return now }, 1100)
 	for _, step := range []struct {
 		partition, bytes int
 		slow             bool
@@ -123,6 +123,17 @@ func TestStopwatchAllowsForWorkInMemory(t *testing.T) {
 		now = now.Add(time.Millisecond)
 		if s.Slow(step.partition, step.bytes) != step.slow {
 			t.Errorf("wrong result for %+v", step)
+		}
+	}
+}
+
+func TestStopwatchWeighsPausesAgainstTheRemainingPartitions(t *testing.T) {
+	var now time.Time
+	s := NewStopwatch(func() time.Time { return now }, 5000)
+	for i, want := range []bool{false, false, true} {
+		now = now.Add(10 * time.Millisecond)
+		if s.Slow(i, 0) != want {
+			t.Errorf("wrong result after %d pauses", i+1)
 		}
 	}
 }
