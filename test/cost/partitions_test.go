@@ -105,6 +105,10 @@ var partitionSteps = []step{
 		return &kmsg.DescribeTopicPartitionsRequest{Topics: []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: wide}},
 			ResponsePartitionLimit: 1}
 	}},
+	{key: kmsg.DescribeTopicPartitions, name: "for a page of all topics", next: func(*cluster, int) kmsg.Request {
+		return &kmsg.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 1,
+			Cursor: &kmsg.DescribeTopicPartitionsRequestCursor{Topic: narrow}}
+	}},
 	{key: kmsg.DescribeLogDirs, next: func(*cluster, int) kmsg.Request {
 		return &kmsg.DescribeLogDirsRequest{Topics: []kmsg.DescribeLogDirsRequestTopic{{Topic: wide, Partitions: []int32{0}}}}
 	}},

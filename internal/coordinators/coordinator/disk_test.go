@@ -231,11 +231,12 @@ func (d *disk) committedOffset() int64 {
 	d.t.Helper()
 	offset := int64(-2)
 	d.check(d.until(func(done func(error)) {
+		var fetched fetchedOffsets
 		d.groups.Fetch(&group.FetchRequest{Group: "g", Stable: true, Topics: []group.TopicPartitions{
-			{Topic: "d", Partitions: []int32{0}}}}, func(topics []group.FetchedTopic, err error) {
+			{Topic: "d", Partitions: []int32{0}}}}, &fetched, func(err error) {
 			if err == nil {
-				err = topics[0].Partitions[0].Err
-				offset = topics[0].Partitions[0].Offset
+				err = fetched[0].Err
+				offset = fetched[0].Offset
 			}
 			done(err)
 		})

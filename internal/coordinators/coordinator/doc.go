@@ -15,8 +15,8 @@
 // a [ShareStore], which finds the right broker.
 //
 // Concurrency: a partition's loop runs on a goroutine only while there is something to do; an idle partition costs
-// none. Shards are called by their loop alone and need no lock. Done functions are called on the loop (or by Do
-// itself when it rejects the command immediately) and must not block. Lock order: a partition's mutex is a leaf.
+// none, and a read of it runs on the caller's goroutine. Shards are called by their loop alone and need no lock. Done
+// functions must not block, and may be called before Do or Read returns. Lock order: a partition's mutex is a leaf.
 //
 // Durability: a command succeeds only when its records are below the high watermark. A write that was appended but not
 // replicated in time fails with [ErrNotAvailable], but stays in the log and in the shard. Reads wait for earlier

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"tidemark/internal/coordinators/group"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/record"
 )
@@ -225,6 +227,12 @@ func (r *responses) expect(t *testing.T, want ...error) {
 
 // errorTo returns a callback that keeps only the error of a response.
 func errorTo[T any](r *responses) func(T, error) { return func(_ T, err error) { r.add(err) } }
+
+// fetchedOffsets collects the partitions of all topics.
+type fetchedOffsets []group.FetchedPartition
+
+func (f *fetchedOffsets) BeginTopic(string, kafka.UUID, int) bool { return true }
+func (f *fetchedOffsets) AddPartition(p group.FetchedPartition)   { *f = append(*f, p) }
 
 func deltaOf(t testing.TB, image *metadata.Image, change metadata.Body) *metadata.Delta {
 	t.Helper()

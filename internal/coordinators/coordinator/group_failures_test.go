@@ -111,7 +111,7 @@ func TestOffsetFetchDoesNotReturnAnUnreplicatedCommit(t *testing.T) {
 	w, got := newGroupFixture(t), new(responses)
 	w.log.behind = true
 	w.commitOffset(kafka.UUID{1}, 1, -1)
-	w.Fetch(&group.FetchRequest{Group: "g", All: true}, errorTo[[]group.FetchedTopic](got))
+	w.Fetch(&group.FetchRequest{Group: "g", All: true}, new(fetchedOffsets), got.add)
 	w.settle(t)
 	got.expect(t)
 	w.log.commit()
@@ -158,7 +158,7 @@ func TestErrorsOfTheGroupReachTheClient(t *testing.T) {
 	w.Commit(r, errorTo[[]error](got))
 	w.CommitTransactional(r, Transaction{}, errorTo[[]error](got))
 	w.Heartbeat("g", "b", nil, 2, got.add)
-	w.Fetch(&group.FetchRequest{Group: "g", MemberID: &r.MemberID}, errorTo[[]group.FetchedTopic](got))
+	w.Fetch(&group.FetchRequest{Group: "g", MemberID: &r.MemberID}, new(fetchedOffsets), got.add)
 	w.ConsumerHeartbeat(&group.ConsumerHeartbeat{Group: "g", MemberID: "b", Epoch: 2},
 		errorTo[group.ConsumerResponse](got))
 	w.settle(t)

@@ -94,14 +94,9 @@ func (g *Groups) command(id string, run func(m *group.StateMachine) *group.Write
 		done(ErrNotCoordinator)
 		return
 	}
-	g.commandOn(partition, id, run, done)
-}
-
-// commandOn runs a command on the state machine of a partition. See Command.Key for the meaning of key.
-func (g *Groups) commandOn(partition int32, key string, run func(*group.StateMachine) *group.Write, done func(error)) {
 	var w *group.Write
 	g.runtime.Do(partition, Command[*groupShard]{
-		Key: key,
+		Key: id,
 		Run: func(s *groupShard) *Write {
 			w = run(s.machine)
 			return s.write(w)
@@ -113,6 +108,22 @@ func (g *Groups) commandOn(partition int32, key string, run func(*group.StateMac
 			done(err)
 		},
 	})
+}
+
+// readGroup is like [Groups.command], for a function that does not change the state machine. done also receives the
+// error of that function.
+func readGroup[T any](g *Groups, id string, read func(*group.StateMachine, string) (T, error), done func(T, error)) {
+	var result struct {
+		value    T
+		rejected error
+	}
+	partition, ok := g.Partition(id)
+	if !ok {
+		done(result.value, ErrNotCoordinator)
+		return
+	}
+	g.runtime.Read(partition, id, func(s *groupShard) { result.value, result.rejected = read(s.machine, id) },
+		func(err error) { done(result.value, cmp.Or(err, result.rejected)) })
 }
 
 // Join adds a member to a group; see group.StateMachine.Join. It first validates the request with
@@ -256,14 +267,10 @@ func (g *Groups) EndTransaction(partition int32, m Marker, done func(error)) {
 	})
 }
 
-// Fetch passes the offsets of a group to done; see group.StateMachine.Fetch.
-func (g *Groups) Fetch(r *group.FetchRequest, done func([]group.FetchedTopic, error)) {
-	var fetched []group.FetchedTopic
-	var rejected error
-	g.command(r.Group, func(m *group.StateMachine) *group.Write {
-		fetched, rejected = m.Fetch(r)
-		return nil
-	}, func(err error) { done(fetched, cmp.Or(err, rejected)) })
+// Fetch collects the offsets of a group; see group.StateMachine.Fetch. They are valid only if done receives nil.
+func (g *Groups) Fetch(r *group.FetchRequest, into group.OffsetCollector, done func(error)) {
+	readGroup(g, r.Group, func(m *group.StateMachine, _ string) (struct{}, error) { return struct{}{}, m.Fetch(r, into) },
+		func(_ struct{}, err error) { done(err) })
 }
 
 // ConsumerHeartbeat handles a heartbeat of the consumer protocol; see group.StateMachine.ConsumerHeartbeat. It first
@@ -293,12 +300,7 @@ func (g *Groups) describeWith(describe func(*group.StateMachine, string) (group.
 		done(group.ConsumerDescription{}, group.ErrInvalidGroupID)
 		return
 	}
-	var d group.ConsumerDescription
-	var rejected error
-	g.command(id, func(m *group.StateMachine) *group.Write {
-		d, rejected = describe(m, id)
-		return nil
-	}, func(err error) { done(d, cmp.Or(err, rejected)) })
+	readGroup(g, id, describe, done)
 }
 
 // DeleteOffsets removes offsets of a group; see group.StateMachine.DeleteOffsets. It can also fail with
@@ -318,22 +320,14 @@ func (g *Groups) DeleteOffsets(id string, topics []group.TopicPartitions, done f
 
 // Describe describes a classic group; see group.StateMachine.Describe.
 func (g *Groups) Describe(id string, done func(group.Description, error)) {
-	var d group.Description
-	var rejected error
-	g.command(id, func(m *group.StateMachine) *group.Write {
-		d, rejected = m.Describe(id)
-		return nil
-	}, func(err error) { done(d, cmp.Or(err, rejected)) })
+	readGroup(g, id, (*group.StateMachine).Describe, done)
 }
 
 // List lists the groups in all partitions that this broker coordinates. It fails with ErrLoading while any of these
 // partitions is loading.
 func (g *Groups) List(f group.Filter, done func([]group.Listed, error)) {
 	collectLists(g.runtime.Partitions(), func(partition int32, result *[]group.Listed, listed func(error)) {
-		g.commandOn(partition, "", func(m *group.StateMachine) *group.Write {
-			*result = m.List(f)
-			return nil
-		}, listed)
+		g.runtime.Read(partition, "", func(s *groupShard) { *result = s.machine.List(f) }, listed)
 	}, done)
 }
 

@@ -56,10 +56,11 @@ func (w *groupFixture) expectOffset(want int64) {
 		w.runtime.Elect(0, epoch, w.log)
 		w.settle(w.t)
 		got := int64(-2)
+		var fetched fetchedOffsets
 		w.Fetch(&group.FetchRequest{Group: "g", Topics: []group.TopicPartitions{{Topic: "d", Partitions: []int32{0}}}},
-			func(topics []group.FetchedTopic, err error) {
+			&fetched, func(err error) {
 				if err == nil {
-					got = topics[0].Partitions[0].Offset
+					got = fetched[0].Offset
 				}
 			})
 		w.settle(w.t)

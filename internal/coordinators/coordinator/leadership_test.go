@@ -68,12 +68,11 @@ func TestCoordinatorsFollowOnlyTheirOwnTopic(t *testing.T) {
 		d.elect(topic, 2)
 		shares.Leadership(d.partition(topic), 1, false)
 		d.coord.Init("t", 1000, txn.NoProducer, errorTo[txn.Producer](got))
-		d.groups.Fetch(&group.FetchRequest{Group: "g"}, errorTo[[]group.FetchedTopic](got))
+		d.groups.Fetch(&group.FetchRequest{Group: "g"}, new(fetchedOffsets), got.add)
 		shares.Do(sharestate.Request{Op: sharestate.Summary,
 			Key: sharestate.Key{Group: "g", TopicID: d.partition("d").TopicID}}, errorTo[sharestate.State](got))
-		got.expect(t, repeatError(ErrNotCoordinator, lost)...)
 		d.settle(t)
-		got.expect(t, repeatError(nil, 3-lost)...)
+		got.expect(t, append(repeatError(ErrNotCoordinator, lost), repeatError(nil, 3-lost)...)...)
 	}
 }
 

@@ -31,7 +31,7 @@ type partition[S Shard] struct {
 	state   state
 	queue   []func()
 	spare   []func() // reusable backing array for queue
-	running bool     // a goroutine is draining the queue
+	running bool     // a goroutine acts as the event loop
 
 	// The following fields are accessed only by the event loop (see drain).
 	open      openWrites
@@ -114,6 +114,28 @@ func (p *partition[S]) drain() {
 		p.mu.Lock()
 		p.spare = tasks[:0]
 		p.mu.Unlock()
+	}
+}
+
+// tryEnterLoop makes the caller's goroutine the event loop until leaveLoop, if the partition is active and idle.
+func (p *partition[S]) tryEnterLoop() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.state != active || p.running {
+		return false
+	}
+	p.running = true
+	return true
+}
+
+// leaveLoop passes the tasks that were queued meanwhile to another goroutine.
+func (p *partition[S]) leaveLoop() {
+	p.armTimer()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.running = len(p.queue) > 0
+	if p.running {
+		p.o.Go(p.drain)
 	}
 }
 

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"errors"
+	"slices"
 
 	"tidemark/internal/base/locks"
 )
@@ -39,16 +40,15 @@ func collectLists[T any](partitions []int32, list func(partition int32, result *
 	done func([]T, error)) {
 	lists := make([][]T, len(partitions))
 	results := newResultCollector(len(partitions), func(errs []error) {
-		var all []T
 		for i, err := range errs {
-			if err == nil {
-				all = append(all, lists[i]...)
-			} else if !errors.Is(err, ErrNotCoordinator) {
+			if errors.Is(err, ErrNotCoordinator) {
+				lists[i] = nil
+			} else if err != nil {
 				done(nil, err)
 				return
 			}
 		}
-		done(all, nil)
+		done(slices.Concat(lists...), nil)
 	})
 	for i, partition := range partitions {
 		list(partition, &lists[i], func(err error) { results.set(i, err) })

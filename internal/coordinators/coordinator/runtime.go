@@ -100,21 +100,39 @@ func (r *Runtime[S]) Close() {
 func (r *Runtime[S]) Partitions() []int32 {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return slices.Collect(maps.Keys(r.partitions))
+	return slices.AppendSeq(make([]int32, 0, len(r.partitions)), maps.Keys(r.partitions))
 }
 
 // Do runs a command on a partition's shard and returns immediately.
 func (r *Runtime[S]) Do(id int32, c Command[S]) {
-	r.mu.RLock()
-	p := r.partitions[id]
-	r.mu.RUnlock()
 	err := ErrNotCoordinator
-	if p != nil {
+	if p := r.partition(id); p != nil {
 		if err = p.submit(func() { p.run(c) }); err == nil {
 			return
 		}
 	}
 	notify(c.Done, err)
+}
+
+// Read is like Do, for a command that does not change the shard. If the partition is idle, the command runs on the
+// caller's goroutine, because waking another one would cost more than most reads. It never waits for other commands.
+func (r *Runtime[S]) Read(id int32, key string, read func(S), done func(error)) {
+	if p := r.partition(id); p != nil && p.tryEnterLoop() {
+		defer p.leaveLoop()
+		read(p.shard)
+		p.completeRead(done)
+		return
+	}
+	r.Do(id, Command[S]{Key: key, Done: done, Run: func(s S) *Write {
+		read(s)
+		return nil
+	}})
+}
+
+func (r *Runtime[S]) partition(id int32) *partition[S] {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.partitions[id]
 }
 
 // PartitionFor maps a group or transactional id to one of n partitions.

@@ -106,6 +106,45 @@ func TestCommandsWaitForTheLoad(t *testing.T) {
 	b.expect("loaded 0:a=1")
 }
 
+func TestReadOfAnIdlePartitionNeedsNoOtherGoroutine(t *testing.T) {
+	b := newBench(t)
+	var results []error
+	read := func(during func()) {
+		b.rt.Read(0, "", func(s *listShard) {
+			s.note("read")
+			during()
+		}, func(err error) { results = append(results, err) })
+	}
+	read(func() {})
+	b.rt.Elect(0, 1, b.log)
+	read(func() {})
+	b.settle(t)
+	read(func() {})
+	wantResults(t, results, ErrNotCoordinator, ErrLoading, nil)
+	b.expect("loaded read")
+
+	// Commands that arrive during a read run after it, in order.
+	read(func() {
+		b.rt.Do(0, put("a", "1", &results))
+		read(func() {})
+	})
+	b.expect("read")
+	b.settle(t)
+	b.expect("0:a=1 read")
+
+	// A read does not expose a write that is not replicated.
+	b.log.behind = true
+	b.rt.Do(0, put("b", "1", new([]error)))
+	b.settle(t)
+	results = nil
+	read(func() {})
+	b.settle(t)
+	wantResults(t, results)
+	b.rt.Resign(0)
+	b.settle(t)
+	wantResults(t, results, ErrNotCoordinator)
+}
+
 func TestAnotherElectionReplaysTheLog(t *testing.T) {
 	b := newBench(t)
 	var results []error

@@ -24,14 +24,9 @@ func (g *Groups) StreamsHeartbeat(r *group.StreamsHeartbeat, done func(group.Str
 // DescribeStreams describes a streams group; see group.StateMachine.DescribeStreams. It can also fail with
 // group.ErrInvalidGroupID.
 func (g *Groups) DescribeStreams(id string, done func(group.StreamsDescription, error)) {
-	var d group.StreamsDescription
 	if id == "" {
-		done(d, group.ErrInvalidGroupID)
+		done(group.StreamsDescription{}, group.ErrInvalidGroupID)
 		return
 	}
-	var rejected error
-	g.command(id, func(m *group.StateMachine) *group.Write {
-		d, rejected = m.DescribeStreams(id)
-		return nil
-	}, func(err error) { done(d, cmp.Or(err, rejected)) })
+	readGroup(g, id, (*group.StateMachine).DescribeStreams, done)
 }

@@ -285,22 +285,22 @@ func (t *Transactions) Describe(id string, done func(txn.Description, error)) {
 		done(txn.Description{}, txn.ErrInvalidRequest)
 		return
 	}
+	partition, ok := t.Partition(id)
+	if !ok {
+		done(txn.Description{}, ErrNotCoordinator)
+		return
+	}
 	var d txn.Description
 	var rejected error
-	t.command(id, func(s *transactionShard) *Write {
-		d, rejected = s.machine.Describe(id)
-		return nil
-	}, func(err error) { done(d, cmp.Or(err, rejected)) })
+	t.runtime.Read(partition, id, func(s *transactionShard) { d, rejected = s.machine.Describe(id) },
+		func(err error) { done(d, cmp.Or(err, rejected)) })
 }
 
 // List lists the transactional ids in all partitions that this broker coordinates, sorted by name. It fails with
 // ErrLoading while any of these partitions is loading.
 func (t *Transactions) List(f txn.Filter, done func([]txn.Listed, error)) {
 	collectLists(t.runtime.Partitions(), func(partition int32, result *[]txn.Listed, listed func(error)) {
-		t.runtime.Do(partition, Command[*transactionShard]{Done: listed, Run: func(s *transactionShard) *Write {
-			*result = s.machine.List(f, s.nowMs())
-			return nil
-		}})
+		t.runtime.Read(partition, "", func(s *transactionShard) { *result = s.machine.List(f, s.nowMs()) }, listed)
 	}, func(all []txn.Listed, err error) {
 		slices.SortFunc(all, func(a, b txn.Listed) int { return strings.Compare(a.ID, b.ID) })
 		done(all, err)

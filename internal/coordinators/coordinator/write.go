@@ -17,13 +17,10 @@ func (p *partition[S]) run(c Command[S]) {
 	}
 	w := c.Run(p.shard)
 	switch {
-	case w == nil && (len(p.waiting) == 0 || c.Immediate || c.Done == nil):
+	case w == nil && (c.Immediate || c.Done == nil):
 		notify(c.Done, nil)
-	// The command may have read the effects of earlier writes, so it completes with the last of them.
 	case w == nil:
-		p.waiting = append(p.waiting, waitingCommand{last: p.waiting[len(p.waiting)-1].last, read: true, done: c.Done,
-			deadline: p.now().Add(p.o.WriteTimeout)})
-		p.armReplicationTimer()
+		p.completeRead(c.Done)
 	case !w.batchable():
 		p.flush()
 		p.append([]openWrite{{w, c.Done}})
@@ -36,6 +33,18 @@ func (p *partition[S]) run(c Command[S]) {
 			p.flush()
 		}
 	}
+}
+
+// completeRead ends a command that has written nothing. It may have read the effects of earlier writes, so it completes
+// with the last of them.
+func (p *partition[S]) completeRead(done func(error)) {
+	if len(p.waiting) == 0 {
+		done(nil)
+		return
+	}
+	p.waiting = append(p.waiting, waitingCommand{last: p.waiting[len(p.waiting)-1].last, read: true, done: done,
+		deadline: p.now().Add(p.o.WriteTimeout)})
+	p.armReplicationTimer()
 }
 
 // execute runs a command that the shard initiated.

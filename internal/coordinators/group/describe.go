@@ -1,6 +1,7 @@
 package group
 
 import (
+	"slices"
 	"strings"
 
 	"tidemark/internal/coordinators/group/stored"
@@ -40,19 +41,21 @@ func listMatches(all []string, name string) bool {
 
 // List returns the groups that match f, in no particular order.
 func (m *StateMachine) List(f Filter) []Listed {
-	var out []Listed
+	if len(f.States) == 0 && len(f.Kinds) == 0 {
+		out := make([]Listed, 0, len(m.groups))
+		for id, g := range m.groups {
+			out = append(out, listingOf(id, g))
+		}
+		return out
+	}
 	chosen := map[[2]string]bool{} // cached by state and kind, to avoid scanning a long filter for each group
-	for id, g := range m.groups {
-		l := listingOf(id, g)
+	return slices.DeleteFunc(m.List(Filter{}), func(l Listed) bool {
 		key := [2]string{l.State, l.Kind}
 		if _, known := chosen[key]; !known {
 			chosen[key] = f.matches(l)
 		}
-		if chosen[key] {
-			out = append(out, l)
-		}
-	}
-	return out
+		return !chosen[key]
+	})
 }
 
 // Description is a classic group with its members.

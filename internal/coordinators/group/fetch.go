@@ -8,11 +8,12 @@ import (
 	"tidemark/internal/kafka"
 )
 
-// FetchedTopic holds the offsets of one topic.
-type FetchedTopic struct {
-	Topic      string
-	TopicID    kafka.UUID
-	Partitions []FetchedPartition
+// OffsetCollector receives the result of [StateMachine.Fetch]. It lets the caller build its response directly, because
+// a list in between would double the garbage of a large request.
+type OffsetCollector interface {
+	// BeginTopic precedes the given number of partitions. If it returns false, they are skipped.
+	BeginTopic(name string, id kafka.UUID, partitions int) bool
+	AddPartition(FetchedPartition)
 }
 
 // FetchedPartition is the offset of one partition.
@@ -38,45 +39,47 @@ type FetchRequest struct {
 	Stable      bool // return ErrUnstableOffset for offsets with a pending transactional commit
 }
 
-// Fetch returns committed offsets. It ignores offsets whose topic id differs from the requested one, or from the
+// Fetch collects committed offsets. It ignores offsets whose topic id differs from the requested one, or from the
 // current one for a topic that is given by name. If all offsets are requested, they are sorted by topic and partition.
 //
 // Errors: ErrUnknownMember, ErrStaleMemberEpoch, ErrIllegalGeneration.
-func (m *StateMachine) Fetch(r *FetchRequest) ([]FetchedTopic, error) {
+func (m *StateMachine) Fetch(r *FetchRequest, into OffsetCollector) error {
 	if g := m.groups[r.Group]; g != nil {
 		if err := g.checkFetch(r.MemberID, r.MemberEpoch); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if r.All {
-		return m.fetchAll(r.Group, r.Stable), nil
+		m.fetchAll(r, into)
+		return nil
 	}
-	out := make([]FetchedTopic, len(r.Topics))
-	for i, t := range r.Topics {
-		out[i] = m.fetchTopic(r.Group, t, r.Stable)
+	for _, t := range r.Topics {
+		m.fetchTopic(r, t, into)
 	}
-	return out, nil
+	return nil
 }
 
-func (m *StateMachine) fetchTopic(group string, t TopicPartitions, stable bool) FetchedTopic {
-	committed := m.offsets[group][t.Topic]
-	pending := m.pending.of(group, t.Topic)
-	id := t.TopicID
-	if topic := m.o.Image().Topic(t.Topic); topic != nil && id == kafka.ZeroUUID {
-		id = topic.ID
+func (m *StateMachine) fetchTopic(r *FetchRequest, t TopicPartitions, into OffsetCollector) {
+	if !into.BeginTopic(t.Topic, t.TopicID, len(t.Partitions)) {
+		return
 	}
-	out := make([]FetchedPartition, len(t.Partitions))
-	for i, p := range t.Partitions {
+	committed := m.offsets[r.Group][t.Topic]
+	pending := m.pending.of(r.Group, t.Topic)
+	id := t.TopicID
+	if id == kafka.ZeroUUID {
+		id = m.o.Image().TopicID(t.Topic)
+	}
+	for _, p := range t.Partitions {
 		switch o, ok := committed[p]; {
-		case stable && pending.has(p):
-			out[i] = noOffset(p, ErrUnstableOffset)
+		case r.Stable && pending.has(p):
+			into.AddPartition(noOffset(p, ErrUnstableOffset))
 		case !ok, otherTopic(o.TopicID, id):
-			out[i] = noOffset(p, nil)
+			into.AddPartition(noOffset(p, nil))
 		default:
-			out[i] = FetchedPartition{Partition: p, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata}
+			into.AddPartition(FetchedPartition{Partition: p, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch,
+				Metadata: o.Metadata})
 		}
 	}
-	return FetchedTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: out}
 }
 
 // otherTopic reports whether both ids are known and differ.
@@ -84,14 +87,13 @@ func otherTopic(a, b kafka.UUID) bool {
 	return a != b && a != kafka.ZeroUUID && b != kafka.ZeroUUID
 }
 
-func (m *StateMachine) fetchAll(group string, stable bool) (out []FetchedTopic) {
-	topics := m.offsets[group]
-	out = slices.Grow(out, len(topics))
+func (m *StateMachine) fetchAll(r *FetchRequest, into OffsetCollector) {
+	topics := m.offsets[r.Group]
 	var partitions []int32
 	for _, topic := range slices.Sorted(maps.Keys(topics)) {
-		partitions = slices.AppendSeq(partitions[:0], maps.Keys(topics[topic]))
+		committed := topics[topic]
+		partitions = slices.AppendSeq(slices.Grow(partitions[:0], len(committed)), maps.Keys(committed))
 		slices.Sort(partitions)
-		out = append(out, m.fetchTopic(group, TopicPartitions{Topic: topic, Partitions: partitions}, stable))
+		m.fetchTopic(r, TopicPartitions{Topic: topic, Partitions: partitions}, into)
 	}
-	return out
 }

@@ -348,7 +348,29 @@ func (w *testHost) describe(id string) {
 	}
 }
 
-func (w *testHost) fetched(topics []FetchedTopic) {
+type fetchedTopic struct {
+	Topic      string
+	Partitions []FetchedPartition
+}
+
+type fetchedTopics []fetchedTopic
+
+func (f *fetchedTopics) BeginTopic(name string, _ kafka.UUID, _ int) bool {
+	*f = append(*f, fetchedTopic{Topic: name})
+	return true
+}
+
+func (f *fetchedTopics) AddPartition(p FetchedPartition) {
+	t := &(*f)[len(*f)-1]
+	t.Partitions = append(t.Partitions, p)
+}
+
+func fetch(m *StateMachine, r *FetchRequest) (topics fetchedTopics, err error) {
+	err = m.Fetch(r, &topics)
+	return topics, err
+}
+
+func (w *testHost) fetched(topics fetchedTopics) {
 	for _, t := range topics {
 		for _, p := range t.Partitions {
 			w.printf("%s-%d %d epoch=%d %q%s", t.Topic, p.Partition, p.Offset, p.LeaderEpoch, p.Metadata,

@@ -95,7 +95,7 @@ func TestGoldenOffsets(t *testing.T) {
 			}
 			total := 0
 			for id := range w.m.groups {
-				topics, err := w.m.Fetch(&FetchRequest{Group: id, MemberEpoch: -1, All: true, Stable: true})
+				topics, err := fetch(w.m, &FetchRequest{Group: id, MemberEpoch: -1, All: true, Stable: true})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -131,7 +131,7 @@ func checkGolden(t *testing.T, m *StateMachine, row map[string]string) {
 	t.Helper()
 	partition, _ := strconv.Atoi(row["partition"])
 	asked := []TopicPartitions{{Topic: row["topic"], Partitions: []int32{int32(partition)}}}
-	topics, err := m.Fetch(&FetchRequest{Group: row["group"], MemberEpoch: -1, Topics: asked, Stable: true})
+	topics, err := fetch(m, &FetchRequest{Group: row["group"], MemberEpoch: -1, Topics: asked, Stable: true})
 	if err != nil {
 		t.Fatal(err)
 	}

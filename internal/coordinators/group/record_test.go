@@ -36,7 +36,7 @@ func FuzzReplay(f *testing.F) {
 		}
 		w.m.Loaded()
 		for id, g := range w.m.groups {
-			if _, err := w.m.Fetch(&FetchRequest{Group: id, MemberEpoch: -1, All: true}); err != nil {
+			if _, err := fetch(w.m, &FetchRequest{Group: id, MemberEpoch: -1, All: true}); err != nil {
 				t.Fatal(err)
 			}
 			if c, ok := g.(*consumerGroup); ok {

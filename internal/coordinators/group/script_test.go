@@ -168,7 +168,7 @@ var commands = map[string]func(w *testHost, a *args){
 		r := &FetchRequest{Group: a.text("group", "g"), MemberID: a.optional("member"),
 			MemberEpoch: int32(a.int("epoch", -1)), Topics: a.partitions(), Stable: a.d.HasArg("stable")}
 		r.All = r.Topics == nil
-		topics, err := w.m.Fetch(r)
+		topics, err := fetch(w.m, r)
 		w.each(nil, err)
 		w.fetched(topics)
 	},

@@ -70,6 +70,12 @@ func (i *Image) Topic(name string) *Topic {
 	return i.TopicByID(id)
 }
 
+// TopicID returns the id of a topic, or kafka.ZeroUUID if there is none.
+func (i *Image) TopicID(name string) kafka.UUID {
+	id, _ := ordered.Get(i.topicIDs, name)
+	return id
+}
+
 // CollidingTopic returns the name of a topic that differs from name only in periods and underscores, so that their
 // metric names would collide. It returns "" if there is none.
 func (i *Image) CollidingTopic(name string) string {
@@ -92,9 +98,12 @@ func (i *Image) TopicByID(id kafka.UUID) *Topic {
 }
 
 // Topics yields all topics, sorted by name.
-func (i *Image) Topics() iter.Seq[*Topic] {
+func (i *Image) Topics() iter.Seq[*Topic] { return i.TopicsFrom("") }
+
+// TopicsFrom is like Topics, but skips the names before first.
+func (i *Image) TopicsFrom(first string) iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {
-		ordered.All(i.topicIDs)(func(_ string, id kafka.UUID) bool { return yield(i.TopicByID(id)) })
+		ordered.From(i.topicIDs, first)(func(_ string, id kafka.UUID) bool { return yield(i.TopicByID(id)) })
 	}
 }
 

@@ -31,6 +31,11 @@ func (t *Topic) Partition(id int32) *Partition {
 // Partitions yields all partitions, sorted by number.
 func (t *Topic) Partitions() iter.Seq2[int32, *Partition] { return ordered.All(t.partitions) }
 
+// PartitionsFrom is like Partitions, but skips the ids below first.
+func (t *Topic) PartitionsFrom(first int32) iter.Seq2[int32, *Partition] {
+	return ordered.From(t.partitions, first)
+}
+
 // NumPartitions returns the number of partitions.
 func (t *Topic) NumPartitions() int { return ordered.Len(t.partitions) }
 

@@ -2,6 +2,7 @@ package api
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -9,9 +10,9 @@ import (
 
 	"tidemark/internal/cluster/replica"
 	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/commitlog"
-	"tidemark/internal/storage/disk/readpool"
 	"tidemark/internal/storage/tier/bucket"
 )
 
@@ -65,45 +66,35 @@ func (a *API) localOffsets(c *call, request *kmsg.ListOffsetsRequest) (_ kmsg.Re
 	case request.Version == 0:
 		return a.legacyOffsets(c, request), nil
 	}
+	runner := a.newLookupRunner(request, a.lookUp, func(l *offsetLookup) {
+		if errors.Is(l.err, commitlog.ErrRemote) {
+			remote = append(remote, new(*l))
+		} else {
+			*l.result = a.foundOffset(c, request, l.requested, l.found, l.err)
+		}
+	})
+	topics, repeated := distinctOffsets(request.Topics)
 	response := newResponse[*kmsg.ListOffsetsResponse](request)
-	var lookups []*offsetLookup
-	for _, t := range askedOffsets(request) {
+	response.Topics = make([]kmsg.ListOffsetsResponseTopic, 0, len(topics))
+	for _, t := range topics {
 		out := kmsg.NewListOffsetsResponseTopic()
-		out.Topic, out.Partitions = t.name, make([]offsetResult, len(t.partitions))
-		for i, p := range t.partitions {
-			var lookup *offsetLookup
-			if asked := p.value; asked.twice && a.allowedTopic(c, auth.Describe, t.name) {
-				out.Partitions[i] = a.noOffset(c, request, asked.requested, kerr.InvalidRequest)
-			} else if out.Partitions[i], lookup = a.listOffset(c, request, t.name, asked.requested); lookup != nil {
-				lookup.result = &out.Partitions[i]
-				lookups = append(lookups, lookup)
+		out.Topic, out.Partitions = t.Topic, make([]offsetResult, len(t.Partitions))
+		for i, in := range t.Partitions {
+			l := offsetLookup{requested: in, result: &out.Partitions[i]}
+			twice := repeated[kafka.TopicPartition{Topic: t.Topic, Partition: in.Partition}]
+			if err := a.prepareLookup(c, request, t.Topic, twice, &l); err != nil {
+				*l.result = a.noOffset(c, request, in, err)
+			} else if in.Timestamp == replica.Latest || in.Timestamp == replica.Earliest { // these two need no I/O
+				found, err := l.partition.ListOffset(l.query)
+				*l.result = a.foundOffset(c, request, in, found, err)
+			} else {
+				runner.add(l)
 			}
 		}
 		response.Topics = append(response.Topics, out)
 	}
-	a.runLookups(lookups, func(l *offsetLookup) { l.found, l.err = a.lookUp(l.partition, l.query) })
-	for _, l := range lookups {
-		if errors.Is(l.err, commitlog.ErrRemote) {
-			remote = append(remote, l)
-		} else {
-			*l.result = a.foundOffset(c, request, l.requested, l.found, l.err)
-		}
-	}
+	runner.finish()
 	return response, remote
-}
-
-// runLookups runs the lookups in order until one has waited for a disk, and then the rest in parallel.
-func (a *API) runLookups(lookups []*offsetLookup, run func(*offsetLookup)) {
-	stopwatch := readpool.NewStopwatch(a.Clock, len(lookups))
-	for i, l := range lookups {
-		run(l)
-		if stopwatch.Slow(i, 0) {
-			rest := lookups[i+1:]
-			readpool.Each(len(rest), func(i int) *readpool.Disk { return rest[i].partition.Disk() },
-				func(i int) { run(rest[i]) })
-			return
-		}
-	}
 }
 
 // eachOffset builds a result for every entry of a request, including duplicates. It returns nil if the duplicates would
@@ -111,14 +102,14 @@ func (a *API) runLookups(lookups []*offsetLookup, run func(*offsetLookup)) {
 func eachOffset(c *call, request *kmsg.ListOffsetsRequest,
 	handle func(topic string, p offsetRequest, out *offsetResult, duplicate bool)) kmsg.Response {
 	response := newResponse[*kmsg.ListOffsetsResponse](request)
-	seen := newSeenPartitions()
+	seen := protocol.NewSeenPartitions(len(request.Topics))
 	for _, t := range request.Topics {
-		seen.setTopic(topicKey{name: t.Topic})
+		seen.SetTopic(t.Topic, kafka.ZeroUUID)
 		out := kmsg.NewListOffsetsResponseTopic()
 		out.Topic, out.Partitions = t.Topic, make([]offsetResult, len(t.Partitions))
 		for i, p := range t.Partitions {
 			result := &out.Partitions[i]
-			duplicate := seen.seenBefore(p.Partition)
+			duplicate := seen.SeenBefore(p.Partition)
 			handle(t.Topic, p, result, duplicate)
 			if duplicate && !c.chargeRepeat(memoryOf(result)) {
 				return nil
@@ -129,21 +120,39 @@ func eachOffset(c *call, request *kmsg.ListOffsetsRequest,
 	return response
 }
 
-// offsetQuery is a requested partition. twice is set if the request lists it more than once.
-type offsetQuery struct {
-	requested offsetRequest
-	twice     bool
-}
-
-func askedOffsets(request *kmsg.ListOffsetsRequest) []topicEntry[offsetQuery] {
-	var asked partitionSet[offsetQuery]
-	for _, t := range request.Topics {
+// distinctOffsets returns each topic and partition of a request once, and the partitions that it lists several times.
+// It omits topics without partitions.
+func distinctOffsets(topics []kmsg.ListOffsetsRequestTopic) (distinct []kmsg.ListOffsetsRequestTopic,
+	repeated map[kafka.TopicPartition]bool) {
+	repeated = map[kafka.TopicPartition]bool{}
+	distinct = make([]kmsg.ListOffsetsRequestTopic, 0, len(topics))
+	seen := protocol.NewSeenPartitions(len(topics))
+	for _, t := range topics {
+		if len(t.Partitions) == 0 {
+			continue
+		}
+		number := seen.SetTopic(t.Topic, kafka.ZeroUUID)
 		for _, p := range t.Partitions {
-			_, twice := asked.positions[kafka.TopicPartition{Topic: t.Topic, Partition: p.Partition}]
-			asked.put(t.Topic, p.Partition, offsetQuery{p, twice})
+			if seen.SeenBefore(p.Partition) {
+				repeated[kafka.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = true
+			}
+		}
+		if number == len(distinct) {
+			t.Partitions = slices.Clip(t.Partitions) // so that append makes a copy
+			distinct = append(distinct, t)
+		} else {
+			distinct[number].Partitions = append(distinct[number].Partitions, t.Partitions...)
 		}
 	}
-	return asked.topics
+	if len(repeated) > 0 {
+		seen = protocol.NewSeenPartitions(len(distinct))
+		for i, t := range distinct {
+			seen.SetTopic(t.Topic, kafka.ZeroUUID)
+			distinct[i].Partitions = slices.DeleteFunc(slices.Clone(t.Partitions),
+				func(p offsetRequest) bool { return seen.SeenBefore(p.Partition) })
+		}
+	}
+	return distinct, repeated
 }
 
 // noOffset returns the response without an offset.
@@ -157,31 +166,29 @@ func (a *API) noOffset(c *call, request *kmsg.ListOffsetsRequest, in offsetReque
 	return out
 }
 
-// listOffset returns either the response for a partition, or the lookup that will find it.
-func (a *API) listOffset(c *call, request *kmsg.ListOffsetsRequest, topic string, in offsetRequest,
-) (offsetResult, *offsetLookup) {
-	reject := func(err error) (offsetResult, *offsetLookup) { return a.noOffset(c, request, in, err), nil }
+// prepareLookup validates l.requested, and sets the partition and the query of l. twice says that the request lists the
+// partition more than once.
+func (a *API) prepareLookup(c *call, request *kmsg.ListOffsetsRequest, topic string, twice bool, l *offsetLookup,
+) (err error) {
+	in := &l.requested
 	if !a.allowedTopic(c, auth.Describe, topic) {
-		return reject(kerr.TopicAuthorizationFailed)
+		return kerr.TopicAuthorizationFailed
 	}
-	if since, known := specialSince[in.Timestamp]; in.Timestamp < 0 && (!known || request.Version < since) {
-		return reject(kerr.UnsupportedVersion)
+	if twice {
+		return kerr.InvalidRequest
 	}
-	p, err := a.partitionByName(topic, in.Partition)
-	if err != nil {
-		return reject(err)
+	if in.Timestamp < 0 {
+		if since, known := specialSince[in.Timestamp]; !known || request.Version < since {
+			return kerr.UnsupportedVersion
+		}
 	}
-	epoch := int32(replica.NoEpoch)
-	if request.Version >= 4 {
-		epoch = in.CurrentLeaderEpoch
-	}
-	q := replica.OffsetQuery{Timestamp: in.Timestamp, LeaderEpoch: epoch, Replica: request.ReplicaID,
+	l.query = replica.OffsetQuery{Timestamp: in.Timestamp, LeaderEpoch: replica.NoEpoch, Replica: request.ReplicaID,
 		Isolation: commitlog.Isolation(request.IsolationLevel)}
-	if q.Timestamp != replica.Latest && q.Timestamp != replica.Earliest { // these two need no I/O
-		return offsetResult{}, &offsetLookup{partition: p, query: q, requested: in}
+	if request.Version >= 4 {
+		l.query.LeaderEpoch = in.CurrentLeaderEpoch
 	}
-	found, err := p.ListOffset(q)
-	return a.foundOffset(c, request, in, found, err), nil
+	l.partition, err = a.partitionByName(topic, in.Partition)
+	return err
 }
 
 // foundOffset converts a lookup result into a response.
@@ -199,17 +206,19 @@ func (a *API) foundOffset(c *call, request *kmsg.ListOffsetsRequest, in offsetRe
 }
 
 // lookUp finds an offset in the local log, and records metrics for timestamp lookups.
-func (a *API) lookUp(p *replica.Partition, q replica.OffsetQuery) (commitlog.TimestampOffset, error) {
+func (a *API) lookUp(l *offsetLookup, trace *commitlog.Trace) {
+	q := l.query
 	if q.Timestamp < 0 {
-		return p.ListOffset(q)
+		l.found, l.err = l.partition.ListOffset(q)
+		return
 	}
-	q.Trace = new(commitlog.Trace)
+	trace.Reset() // a rejected lookup does not touch it
+	q.Trace = trace
 	start := a.Clock()
-	found, err := p.ListOffset(q)
-	if !errors.Is(err, commitlog.ErrRemote) {
-		a.recordLookup(p, q, found, a.Clock().Sub(start), nil)
+	l.found, l.err = l.partition.ListOffset(q)
+	if !errors.Is(l.err, commitlog.ErrRemote) {
+		a.recordLookup(l.partition, q, l.found, a.Clock().Sub(start), nil)
 	}
-	return found, err
 }
 
 // recordLookup counts a timestamp lookup, and logs a slow one with its trace. meter holds the requests to remote
@@ -240,32 +249,29 @@ func (a *API) recordLookup(p *replica.Partition, q replica.OffsetQuery, found co
 
 // legacyOffsets handles version 0.
 func (a *API) legacyOffsets(c *call, request *kmsg.ListOffsetsRequest) kmsg.Response {
-	run := func(l *offsetLookup) {
+	run := func(l *offsetLookup, _ *commitlog.Trace) {
 		in := l.requested
 		offsets, err := l.partition.LegacyOffsets(in.Timestamp, int(in.MaxNumOffsets), request.ReplicaID)
 		l.result.OldStyleOffsets, l.err = append(l.result.OldStyleOffsets, offsets...), err
 	}
-	var lookups []*offsetLookup
+	done := func(l *offsetLookup) { l.result.ErrorCode = a.reportError(c, l.err) }
+	runner := a.newLookupRunner(request, run, done)
 	response := eachOffset(c, request, func(topic string, in offsetRequest, out *offsetResult, duplicate bool) {
 		p, err := a.legacyPartition(c, topic, in)
 		*out = a.noOffset(c, request, in, err)
 		if err != nil {
 			return
 		}
-		l := &offsetLookup{partition: p, requested: in, result: out}
+		l := offsetLookup{partition: p, requested: in, result: out}
 		if duplicate {
-			run(l)
-			out.ErrorCode = a.reportError(c, l.err)
+			run(&l, nil)
+			done(&l)
 		} else {
-			lookups = append(lookups, l)
+			runner.add(l)
 		}
 	})
-	if response == nil {
-		return nil
-	}
-	a.runLookups(lookups, run)
-	for _, l := range lookups {
-		l.result.ErrorCode = a.reportError(c, l.err)
+	if response != nil {
+		runner.finish()
 	}
 	return response
 }

@@ -44,6 +44,7 @@ func (a *API) buildMetadata(c *call, request *kmsg.MetadataRequest) kmsg.Respons
 	}
 	allTopics := request.Topics == nil || request.Version == 0 && len(request.Topics) == 0
 	if allTopics {
+		response.Topics = slices.Grow(response.Topics, image.NumTopics())
 		for topic := range image.Topics() {
 			if a.allowedQuietly(c, auth.Describe, auth.Topic(topic.Name)) {
 				response.Topics = append(response.Topics, a.describeTopic(c, request, image, topic))

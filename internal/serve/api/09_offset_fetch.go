@@ -7,7 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/coordinators/group"
+	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
 )
 
@@ -46,11 +48,11 @@ func (a *API) offsetFetch(c *call, request *kmsg.OffsetFetchRequest) kmsg.Respon
 func (c *call) chargeRepeatedOffsets(groups []kmsg.OffsetFetchRequestGroup) bool {
 	const metadataBytes = 4096
 	for _, g := range groups {
-		seen := newSeenPartitions()
+		seen := protocol.NewSeenPartitions(len(g.Topics))
 		for _, t := range g.Topics {
-			seen.setTopic(topicKey{name: t.Topic, id: t.TopicID})
+			seen.SetTopic(t.Topic, t.TopicID)
 			for _, p := range t.Partitions {
-				if seen.seenBefore(p) && !c.chargeRepeat(metadataBytes) {
+				if seen.SeenBefore(p) && !c.chargeRepeat(metadataBytes) {
 					return false
 				}
 			}
@@ -108,19 +110,15 @@ func (a *API) fetchGroup(c *call, asked kmsg.OffsetFetchRequestGroup, stable boo
 	}
 	r := &group.FetchRequest{Group: asked.Group, MemberID: asked.MemberID, MemberEpoch: asked.MemberEpoch,
 		Topics: topics, All: asked.Topics == nil, Stable: stable}
-	a.Groups.Fetch(r, func(fetched []group.FetchedTopic, err error) {
+	fetched := &fetchedOffsets{api: a, call: c, all: r.All,
+		topics: make([]kmsg.OffsetFetchResponseGroupTopic, 0, len(asked.Topics))}
+	a.Groups.Fetch(r, fetched, func(err error) {
 		if err != nil {
 			done(a.rejectedGroup(c, asked, err))
 			return
 		}
 		out := kmsg.NewOffsetFetchResponseGroup()
-		out.Group, out.Topics = asked.Group, slices.Grow(out.Topics, len(fetched)+len(rejected))
-		for _, t := range fetched {
-			if asked.Topics != nil || a.mayList(c, &t) {
-				out.Topics = append(out.Topics, a.fetchedTopic(c, t))
-			}
-		}
-		out.Topics = append(out.Topics, rejected...)
+		out.Group, out.Topics = asked.Group, append(fetched.topics, rejected...)
 		done(out)
 	})
 }
@@ -150,31 +148,43 @@ func (a *API) fetchable(c *call, asked []kmsg.OffsetFetchRequestGroupTopic) (top
 	return topics, rejected
 }
 
-// mayList reports whether the response may include a topic that the request did not name, and fills in its id.
-func (a *API) mayList(c *call, t *group.FetchedTopic) bool {
-	if !a.allowedUnasked(c, auth.Describe, auth.Topic(t.Topic)) {
-		return false
-	}
-	if c.version() < idsInOffsets {
-		return true
-	}
-	topic := a.Metadata.Image().Topic(t.Topic)
-	if topic != nil {
-		t.TopicID = topic.ID
-	}
-	return topic != nil
+// fetchedOffsets builds the topics of a group's response. It implements group.OffsetCollector.
+type fetchedOffsets struct {
+	api    *API
+	call   *call
+	all    bool // the request names no topics
+	topics []kmsg.OffsetFetchResponseGroupTopic
 }
 
-func (a *API) fetchedTopic(c *call, t group.FetchedTopic) kmsg.OffsetFetchResponseGroupTopic {
-	out := kmsg.NewOffsetFetchResponseGroupTopic()
-	out.Topic, out.TopicID = t.Topic, t.TopicID
-	out.Partitions = slices.Grow(out.Partitions, len(t.Partitions))
-	for i := range t.Partitions {
-		p := &t.Partitions[i]
-		partition := kmsg.NewOffsetFetchResponseGroupTopicPartition()
-		partition.Partition, partition.Offset, partition.LeaderEpoch = p.Partition, p.Offset, p.LeaderEpoch
-		partition.Metadata, partition.ErrorCode = &p.Metadata, a.reportError(c, p.Err)
-		out.Partitions = append(out.Partitions, partition)
+// BeginTopic omits a topic that the request did not name if the caller may not describe it, or if it lacks an id that
+// the response needs.
+func (f *fetchedOffsets) BeginTopic(name string, id kafka.UUID, partitions int) bool {
+	if f.all && !f.api.allowedUnasked(f.call, auth.Describe, auth.Topic(name)) {
+		return false
+	}
+	if f.all && f.call.version() >= idsInOffsets {
+		if id = f.api.Metadata.Image().TopicID(name); id == kafka.ZeroUUID {
+			return false
+		}
+	}
+	f.topics = append(f.topics, kmsg.OffsetFetchResponseGroupTopic{Topic: name, TopicID: id,
+		Partitions: make([]kmsg.OffsetFetchResponseGroupTopicPartition, 0, partitions)})
+	return true
+}
+
+func (f *fetchedOffsets) AddPartition(p group.FetchedPartition) {
+	t := &f.topics[len(f.topics)-1]
+	t.Partitions = append(t.Partitions, f.api.fetchedOffset(f.call, p))
+}
+
+// noOffsetMetadata saves an allocation for each of the many offsets without metadata. It must not be changed.
+var noOffsetMetadata = new("")
+
+func (a *API) fetchedOffset(c *call, p group.FetchedPartition) kmsg.OffsetFetchResponseGroupTopicPartition {
+	out := kmsg.OffsetFetchResponseGroupTopicPartition{Partition: p.Partition, Offset: p.Offset,
+		LeaderEpoch: p.LeaderEpoch, Metadata: noOffsetMetadata, ErrorCode: a.reportError(c, p.Err)}
+	if p.Metadata != "" {
+		out.Metadata = new(p.Metadata)
 	}
 	return out
 }
@@ -182,13 +192,14 @@ func (a *API) fetchedTopic(c *call, t group.FetchedTopic) kmsg.OffsetFetchRespon
 // rejectedOffsetTopic gives all partitions of a topic one error.
 func (a *API) rejectedOffsetTopic(c *call, t kmsg.OffsetFetchRequestGroupTopic, err error,
 ) kmsg.OffsetFetchResponseGroupTopic {
-	rejected := group.FetchedTopic{Topic: t.Topic, TopicID: t.TopicID,
-		Partitions: make([]group.FetchedPartition, 0, len(t.Partitions))}
+	out := kmsg.NewOffsetFetchResponseGroupTopic()
+	out.Topic, out.TopicID = t.Topic, t.TopicID
+	out.Partitions = slices.Grow(out.Partitions, len(t.Partitions))
 	for _, p := range t.Partitions {
-		rejected.Partitions = append(rejected.Partitions, group.FetchedPartition{Partition: p, Offset: -1,
-			LeaderEpoch: -1, Err: err})
+		out.Partitions = append(out.Partitions,
+			a.fetchedOffset(c, group.FetchedPartition{Partition: p, Offset: -1, LeaderEpoch: -1, Err: err}))
 	}
-	return a.fetchedTopic(c, rejected)
+	return out
 }
 
 // rejectedGroup returns the error result for a group. Before v2 only partitions can carry the error.

@@ -46,6 +46,7 @@ func (a *API) findCoordinator(c *call, request *kmsg.FindCoordinatorRequest) kms
 		a.noteCoordinatorLookup(c, request.CoordinatorType, request.CoordinatorKey, found.err)
 		return response
 	}
+	response.Coordinators = make([]kmsg.FindCoordinatorResponseCoordinator, 0, len(request.CoordinatorKeys))
 	for i, key := range request.CoordinatorKeys {
 		found := a.coordinatorOf(c, request.CoordinatorType, key)
 		if i == 0 {

@@ -2,6 +2,7 @@ package api
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -52,6 +53,7 @@ func (a *API) describedGroup(c *call, id string, d group.Description, err error)
 		return out
 	}
 	out.State, out.ProtocolType, out.Protocol = d.State.String(), d.ProtocolType, d.Protocol
+	out.Members = slices.Grow(out.Members, len(d.Members))
 	for _, m := range d.Members {
 		member := kmsg.NewDescribeGroupsResponseGroupMember()
 		member.MemberID, member.InstanceID = m.ID, m.InstanceID

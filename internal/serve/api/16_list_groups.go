@@ -1,8 +1,8 @@
 package api
 
 import (
-	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -20,7 +20,8 @@ func (a *API) listGroups(c *call, request *kmsg.ListGroupsRequest) kmsg.Response
 	filter := group.Filter{States: request.StatesFilter, Kinds: request.TypesFilter}
 	listed, err := awaitList(a, c, func(done func([]group.Listed, error)) { a.Groups.List(filter, done) })
 	response.ErrorCode = a.reportError(c, err)
-	slices.SortFunc(listed, func(a, b group.Listed) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(listed, func(a, b group.Listed) int { return strings.Compare(a.ID, b.ID) })
+	response.Groups = slices.Grow(response.Groups, len(listed))
 	for _, l := range listed {
 		if !mayListAll && !a.allowedQuietly(c, auth.Describe, auth.Group(l.ID)) {
 			continue

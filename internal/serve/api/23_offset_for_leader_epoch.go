@@ -16,9 +16,10 @@ import (
 func (a *API) offsetForLeaderEpoch(c *call, request *kmsg.OffsetForLeaderEpochRequest) kmsg.Response {
 	response := newResponse[*kmsg.OffsetForLeaderEpochResponse](request)
 	c.replicates = a.allowedQuietly(c, auth.ClusterAction, auth.Cluster)
+	response.Topics = make([]kmsg.OffsetForLeaderEpochResponseTopic, 0, len(request.Topics))
 	for _, t := range request.Topics {
 		out := kmsg.NewOffsetForLeaderEpochResponseTopic()
-		out.Topic = t.Topic
+		out.Topic, out.Partitions = t.Topic, make([]kmsg.OffsetForLeaderEpochResponseTopicPartition, 0, len(t.Partitions))
 		for _, p := range t.Partitions {
 			out.Partitions = append(out.Partitions, a.epochEnd(c, request.Version, t.Topic, p))
 		}

@@ -32,6 +32,7 @@ func (a *API) describeConfigs(c *call, request *kmsg.DescribeConfigsRequest) kms
 		return a.rejectDescription(c, request, errUnconfigured)
 	}
 	seen := seenNames[metadata.ConfigResource]{}
+	response.Resources = slices.Grow(response.Resources, len(request.Resources))
 	for _, r := range request.Resources {
 		out := describedResource(r)
 		resource := metadata.ConfigResource{Type: metadata.ResourceType(r.ResourceType), Name: r.ResourceName}
@@ -40,6 +41,9 @@ func (a *API) describeConfigs(c *call, request *kmsg.DescribeConfigsRequest) kms
 			out.ErrorCode = a.reportError(c, err)
 			out.ErrorMessage = describeErrorText(err)
 			entries = nil
+		}
+		if len(r.ConfigNames) == 0 {
+			out.Configs = slices.Grow(out.Configs, len(entries))
 		}
 		for _, e := range entries {
 			if len(r.ConfigNames) == 0 || slices.Contains(r.ConfigNames, e.Name) {

@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/config"
+	"tidemark/internal/kafka"
+	"tidemark/internal/kafka/protocol"
 	"tidemark/internal/security/auth"
 	"tidemark/internal/storage/format/producerstate"
 )
@@ -19,24 +21,24 @@ import (
 
 func (a *API) describeProducers(c *call, request *kmsg.DescribeProducersRequest) kmsg.Response {
 	response := newResponse[*kmsg.DescribeProducersResponse](request)
-	seen := newSeenPartitions()
+	seen := protocol.NewSeenPartitions(len(request.Topics))
+	response.Topics = make([]kmsg.DescribeProducersResponseTopic, 0, len(request.Topics))
 	for _, t := range request.Topics {
-		seen.setTopic(topicKey{name: t.Topic})
+		seen.SetTopic(t.Topic, kafka.ZeroUUID)
 		out := kmsg.NewDescribeProducersResponseTopic()
-		out.Topic, out.Partitions = t.Topic, make([]kmsg.DescribeProducersResponseTopicPartition, 0, len(t.Partitions))
+		out.Topic, out.Partitions = t.Topic, make([]kmsg.DescribeProducersResponseTopicPartition, len(t.Partitions))
 		text, rejected := a.rejectedTopic(c, t.Topic)
-		for _, id := range t.Partitions {
-			p := kmsg.NewDescribeProducersResponseTopicPartition()
+		for i, id := range t.Partitions {
+			p := &out.Partitions[i]
 			p.Partition = id
 			if rejected != nil {
 				p.ErrorCode, p.ErrorMessage = a.reportError(c, rejected), text
 			} else {
-				a.describePartitionProducers(c, t.Topic, &p)
+				a.describePartitionProducers(c, t.Topic, p)
 			}
-			if seen.seenBefore(id) && !c.chargeRepeat(memoryOf(&p)) {
+			if seen.SeenBefore(id) && !c.chargeRepeat(memoryOf(p)) {
 				return nil
 			}
-			out.Partitions = append(out.Partitions, p)
 		}
 		response.Topics = append(response.Topics, out)
 	}

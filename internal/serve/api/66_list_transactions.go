@@ -27,6 +27,7 @@ func (a *API) listTransactions(c *call, request *kmsg.ListTransactionsRequest) k
 		return response
 	}
 	response.UnknownStateFilters = unknown
+	response.TransactionStates = slices.Grow(response.TransactionStates, len(all))
 	for _, listed := range all {
 		if !a.allowedUnasked(c, auth.Describe, auth.TransactionalID(listed.ID)) {
 			continue

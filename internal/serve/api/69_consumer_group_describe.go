@@ -56,6 +56,7 @@ func (a *API) describedConsumers(c *call, id string, d group.ConsumerDescription
 	if withOperations {
 		out.AuthorizedOperations = a.authorizedOperations(c, auth.Group(id))
 	}
+	out.Members = slices.Grow(out.Members, len(d.Members))
 	for _, m := range d.Members {
 		member := kmsg.NewConsumerGroupDescribeResponseGroupMember()
 		member.MemberID, member.InstanceID, member.RackID, member.MemberEpoch = m.ID, m.InstanceID, m.RackID, m.Epoch

@@ -24,12 +24,18 @@ func (a *API) describeTopicPartitions(c *call, request *kmsg.DescribeTopicPartit
 	if cursor := request.Cursor; cursor != nil {
 		page.fromTopic, page.fromPartition = cursor.Topic, cursor.Partition
 	}
-	names := page.names(request)
-	if err := checkCursor(request, names); err != nil {
+	if err := checkCursor(request); err != nil {
 		return a.rejectPage(c, request, err)
 	}
-	for _, name := range names {
-		if !page.add(name) {
+	if page.allTopics {
+		for topic := range page.image.TopicsFrom(page.fromTopic) {
+			if !page.add(topic.Name, topic) {
+				break
+			}
+		}
+	}
+	for _, name := range page.askedNames(request) {
+		if !page.add(name, page.image.Topic(name)) {
 			break
 		}
 	}
@@ -38,17 +44,13 @@ func (a *API) describeTopicPartitions(c *call, request *kmsg.DescribeTopicPartit
 }
 
 // checkCursor rejects a cursor that does not point into a requested topic.
-//
-// names starts at the cursor, so its first element is the cursor's topic if the request has that topic.
-func checkCursor(request *kmsg.DescribeTopicPartitionsRequest, names []string) error {
+func checkCursor(request *kmsg.DescribeTopicPartitionsRequest) error {
 	cursor := request.Cursor
 	if cursor == nil {
 		return nil
 	}
-	if len(request.Topics) > 0 && (len(names) == 0 || names[0] != cursor.Topic) {
-		return kerr.InvalidRequest
-	}
-	if cursor.Partition < 0 {
+	isCursorTopic := func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return t.Topic == cursor.Topic }
+	if cursor.Partition < 0 || len(request.Topics) > 0 && !slices.ContainsFunc(request.Topics, isCursorTopic) {
 		return kerr.InvalidRequest
 	}
 	return nil
@@ -77,26 +79,21 @@ type partitionPage struct {
 	fromPartition int32
 }
 
-// names returns the sorted topics to describe, starting at the cursor. An empty request means all topics.
-func (p *partitionPage) names(request *kmsg.DescribeTopicPartitionsRequest) []string {
-	var names []string
-	if p.allTopics {
-		for topic := range p.image.Topics() {
-			names = append(names, topic.Name)
+// askedNames returns the sorted topics of the request, starting at the cursor.
+func (p *partitionPage) askedNames(request *kmsg.DescribeTopicPartitionsRequest) []string {
+	names := make([]string, 0, len(request.Topics))
+	for _, t := range request.Topics {
+		if t.Topic >= p.fromTopic {
+			names = append(names, t.Topic)
 		}
 	}
-	for _, t := range request.Topics {
-		names = append(names, t.Topic)
-	}
 	slices.Sort(names)
-	names = slices.Compact(names)
-	first, _ := slices.BinarySearch(names, p.fromTopic)
-	return names[first:]
+	return slices.Compact(names)
 }
 
-// add describes as much of a topic as fits, and returns false if the page is full. The next page may begin with a topic
-// that does not exist.
-func (p *partitionPage) add(name string) bool {
+// add describes as much of a topic as fits, and returns false if the page is full. topic is nil if it does not exist,
+// and the next page may begin with such a topic.
+func (p *partitionPage) add(name string, topic *metadata.Topic) bool {
 	out := kmsg.NewDescribeTopicPartitionsResponseTopic()
 	out.Topic, out.IsInternal, out.AuthorizedOperations = &name, kafka.IsInternalTopic(name), notAsked
 	switch {
@@ -113,7 +110,7 @@ func (p *partitionPage) add(name string) bool {
 	}
 	out.AuthorizedOperations = p.api.authorizedOperations(p.call, auth.Topic(name))
 	more := true
-	if topic := p.image.Topic(name); topic != nil {
+	if topic != nil {
 		out.TopicID = topic.ID
 		more = p.addPartitions(topic, &out)
 	} else {
@@ -134,10 +131,12 @@ func (p *partitionPage) continueAt(topic string, partition int32) {
 
 // addPartitions adds the partitions of a topic that fit. It returns false if some are left.
 func (p *partitionPage) addPartitions(topic *metadata.Topic, out *kmsg.DescribeTopicPartitionsResponseTopic) bool {
-	for id, partition := range topic.Partitions() {
-		if topic.Name == p.fromTopic && id < p.fromPartition {
-			continue
-		}
+	first := int32(0)
+	if topic.Name == p.fromTopic {
+		first = p.fromPartition
+	}
+	out.Partitions = slices.Grow(out.Partitions, max(0, min(p.left, topic.NumPartitions()-int(first))))
+	for id, partition := range topic.PartitionsFrom(first) {
 		if p.left == 0 {
 			p.continueAt(topic.Name, id)
 			return false

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"sync/atomic"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/kafka/protocol"
@@ -63,28 +65,35 @@ func queryEach[Q any, K comparable, R any](a *API, c *call, asked []Q, name func
 		return nil
 	}
 	results := make([]R, len(asked))
-	arrived := make(chan struct{}, len(asked))
-	ask := func(i int) {
-		handle(asked[i], func(r R) {
-			results[i] = r
-			arrived <- struct{}{}
-		})
-	}
 	var repeated []int
-	seen := seenNames[K]{}
+	distinct := make([]int, 0, len(asked))
+	seen := make(seenNames[K], len(asked))
 	for i, entry := range asked {
 		if seen.seenBefore(name(entry)) {
 			repeated = append(repeated, i)
 		} else {
-			ask(i)
+			distinct = append(distinct, i)
 		}
 	}
-	if !a.awaitResults(c, arrived, len(seen)) {
+	ask := func(entries ...int) bool {
+		var left atomic.Int64
+		left.Store(int64(len(entries)))
+		arrived := make(chan struct{})
+		for _, i := range entries {
+			handle(asked[i], func(r R) {
+				results[i] = r
+				if left.Add(-1) == 0 {
+					close(arrived)
+				}
+			})
+		}
+		return len(entries) == 0 || a.await(c, arrived)
+	}
+	if !ask(distinct...) {
 		return nil
 	}
 	for _, i := range repeated {
-		ask(i)
-		if !a.awaitResults(c, arrived, 1) || !c.chargeRepeat(memoryOf(&results[i])) {
+		if !ask(i) || !c.chargeRepeat(memoryOf(&results[i])) {
 			return nil
 		}
 	}
@@ -93,19 +102,17 @@ func queryEach[Q any, K comparable, R any](a *API, c *call, asked []Q, name func
 
 func itself(name string) string { return name }
 
-// awaitResults waits for n signals. It returns false if the connection ends first.
-func (a *API) awaitResults(c *call, arrived <-chan struct{}, n int) bool {
+// await waits until arrived is closed. It returns false if the connection ends first.
+func (a *API) await(c *call, arrived <-chan struct{}) bool {
 	c.beginWait(a.Clock())
 	defer func() { c.endWait(a.Clock()) }()
-	for range n {
-		select {
-		case <-arrived:
-		case <-c.ctx.Done():
-			c.closeErr = c.ctx.Err()
-			return false
-		}
+	select {
+	case <-arrived:
+		return true
+	case <-c.ctx.Done():
+		c.closeErr = c.ctx.Err()
+		return false
 	}
-	return true
 }
 
 // awaitList calls a coordinator's list function and waits for the result, which is empty if the connection ends first.
@@ -117,7 +124,7 @@ func awaitList[T any](a *API, c *call, list func(done func([]T, error))) ([]T, e
 		all, failed = listed, err
 		close(arrived)
 	})
-	if !a.awaitResults(c, arrived, 1) {
+	if !a.await(c, arrived) {
 		return nil, nil
 	}
 	return all, failed

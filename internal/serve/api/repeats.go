@@ -17,44 +17,6 @@ const (
 var errRepeats = fmt.Errorf("the request repeats names so often that the duplicate results exceed %d MiB: name each "+
 	"group, resource or partition once", maxRepeatedBytes>>20)
 
-// seenPartitions finds the repeated partitions of a request. It is a sparse bitmap, because a map entry with the topic
-// for each partition would cost more than the rest of a large request.
-type seenPartitions struct {
-	topics map[topicKey]int32
-	topic  int32               // the number of the current topic
-	words  map[[2]int32]uint64 // by topic number and partition/64
-	// Requests usually list partitions in order, so the last word is kept outside the map.
-	key  [2]int32
-	word uint64
-}
-
-func newSeenPartitions() seenPartitions {
-	return seenPartitions{topics: map[topicKey]int32{}, words: map[[2]int32]uint64{}}
-}
-
-// setTopic selects the topic for the following calls of seenBefore.
-func (s *seenPartitions) setTopic(topic topicKey) {
-	number, known := s.topics[topic]
-	if !known {
-		number = int32(len(s.topics))
-		s.topics[topic] = number
-	}
-	s.topic = number
-}
-
-// seenBefore records a partition and reports whether it was seen before.
-func (s *seenPartitions) seenBefore(partition int32) bool {
-	key := [2]int32{s.topic, partition >> 6}
-	bit := uint64(1) << (partition & 63)
-	if key != s.key {
-		s.words[s.key] = s.word
-		s.key, s.word = key, s.words[key]
-	}
-	seen := s.word&bit != 0
-	s.word |= bit
-	return seen
-}
-
 // seenNames finds the repeated names of a request.
 type seenNames[K comparable] map[K]struct{}
 

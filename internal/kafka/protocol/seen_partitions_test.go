@@ -1,4 +1,4 @@
-package api
+package protocol
 
 import (
 	"math"
@@ -6,12 +6,12 @@ import (
 )
 
 func TestSeenPartitions(t *testing.T) {
-	seen := newSeenPartitions()
+	seen := NewSeenPartitions(0)
 	for _, want := range []bool{false, true} {
-		for _, topic := range []topicKey{{name: "a"}, {name: "b"}, {}, {id: [16]byte{1}}} {
-			seen.setTopic(topic)
+		for _, topic := range []seenTopic{{name: "a"}, {name: "b"}, {}, {id: [16]byte{1}}} {
+			seen.SetTopic(topic.name, topic.id)
 			for _, partition := range []int32{64, 0, 1, 32, 63, -1, -64, math.MaxInt32, math.MinInt32} {
-				if seen.seenBefore(partition) != want {
+				if seen.SeenBefore(partition) != want {
 					t.Errorf("partition %d of %v: want %v", partition, topic, want)
 				}
 			}
