@@ -3,7 +3,9 @@
 package bench
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -65,12 +67,10 @@ func (h *headline) measureWide(cases []wideCase, clusters map[*rig]*wideCluster,
 	run := func(c wideCase, r *rig, length time.Duration) figures {
 		request := c.prepare(clusters[r])
 		defer h.profile(r)()
-		f := h.turn(r, load{name: c.name, run: func(ctx context.Context, r *rig, m *meter) error {
-			return r.each(ctx, m, 1, func(ctx context.Context, _ int, w *wire) error {
-				return timed(ctx, m, func() error { return request(w) })
-			})
-		}}, length)
-		f[cpuEach] *= 1 - f[jitPercent]/100
+		f, err := repeatFor(h.ctx, r, request, length)
+		if err != nil {
+			h.b.Fatalf("%s, %s: %v", c.name, r.name, err)
+		}
 		return f
 	}
 	for _, c := range cases {
@@ -80,14 +80,8 @@ func (h *headline) measureWide(cases []wideCase, clusters map[*rig]*wideCluster,
 	}
 	for _, c := range cases {
 		e := experiment{
-			measure: func(r *rig) figures {
-				f := run(c, r, *timeFlag)
-				if f[cpuEach] == 0 {
-					h.b.Fatalf("%s: %s completed no request in a round; raise -time", c.name, r.name)
-				}
-				return f
-			},
-			warmUp: func(r *rig, length time.Duration) { run(c, r, length) },
+			measure: func(r *rig) figures { return run(c, r, *timeFlag) },
+			warmUp:  func(r *rig, length time.Duration) { run(c, r, length) },
 		}
 		h.warmUpBoth(e, *ownFlag)
 		var all []round
@@ -97,6 +91,25 @@ func (h *headline) measureWide(cases []wideCase, clusters map[*rig]*wideCluster,
 		rounds = append(rounds, all)
 	}
 	return rounds
+}
+
+// repeatFor counts only whole requests, because a round may have few of them. It sends at least one.
+func repeatFor(ctx context.Context, r *rig, request exchange, length time.Duration) (figures, error) {
+	w, err := connect(r.addr)
+	if err != nil {
+		return nil, err
+	}
+	defer w.conn.Close()
+	pid, requests := r.process.PID(), 0.0
+	jitBefore := jitTimes(pid)
+	before, err := readCounters(pid)
+	for ; err == nil && (requests == 0 || time.Since(before.at) < length); requests++ {
+		err = cmp.Or(ctx.Err(), request(w))
+	}
+	after, errAfter := readCounters(pid)
+	cpu, jit := after.cpu-before.cpu, jitTimes(pid).since(jitBefore)
+	return figures{cpuEach: (cpu - jit).Seconds() * 1e6 / requests, jitPercent: 100 * jit.Seconds() / cpu.Seconds(),
+		"requests": requests}, errors.Join(err, errAfter)
 }
 
 func wideTable(cases []wideCase, small, large [][]round) string {
