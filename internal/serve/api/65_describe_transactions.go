@@ -1,6 +1,8 @@
 package api
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -37,16 +39,17 @@ func (a *API) describeTransactions(c *call, request *kmsg.DescribeTransactionsRe
 func (a *API) describeTransaction(c *call, d txn.Description, out *kmsg.DescribeTransactionsResponseTransactionState) {
 	out.State, out.TimeoutMillis, out.StartTimestamp = d.State.String(), d.TimeoutMs, d.StartMs
 	out.ProducerID, out.ProducerEpoch = d.ID, d.Epoch
-	names, byName := groupByTopic(d.Partitions)
-	for _, name := range names {
-		if !a.allowedUnasked(c, auth.Describe, auth.Topic(name)) {
-			continue
+	positions := map[string]int{} // in out.Topics
+	for _, tp := range d.Partitions {
+		i, known := positions[tp.Topic]
+		if !known {
+			i = len(out.Topics)
+			positions[tp.Topic] = i
+			out.Topics = append(out.Topics, kmsg.DescribeTransactionsResponseTransactionStateTopic{Topic: tp.Topic})
 		}
-		topic := kmsg.NewDescribeTransactionsResponseTransactionStateTopic()
-		topic.Topic = name
-		for _, i := range byName[name] {
-			topic.Partitions = append(topic.Partitions, d.Partitions[i].Partition)
-		}
-		out.Topics = append(out.Topics, topic)
+		out.Topics[i].Partitions = append(out.Topics[i].Partitions, tp.Partition)
 	}
+	out.Topics = slices.DeleteFunc(out.Topics, func(t kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
+		return !a.allowedUnasked(c, auth.Describe, auth.Topic(t.Topic))
+	})
 }

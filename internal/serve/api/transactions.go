@@ -38,15 +38,3 @@ func topicPartitions[T any](topics []T, each func(T) (string, []int32)) []kafka.
 	}
 	return all
 }
-
-// groupByTopic returns the topics in order of first appearance, and for each the indexes of its partitions in all.
-func groupByTopic(all []kafka.TopicPartition) (names []string, byName map[string][]int) {
-	byName = map[string][]int{}
-	for i, tp := range all {
-		if byName[tp.Topic] == nil {
-			names = append(names, tp.Topic)
-		}
-		byName[tp.Topic] = append(byName[tp.Topic], i)
-	}
-	return names, byName
-}

@@ -144,7 +144,8 @@ func SortedIDs[V any](m map[kafka.UUID]V) []kafka.UUID {
 func (o OwnedPartitions) Target() Target {
 	t := Target{}
 	for id, partitions := range o {
-		t[id] = slices.Sorted(maps.Keys(partitions))
+		t[id] = slices.AppendSeq(slices.Grow([]int32(nil), len(partitions)), maps.Keys(partitions))
+		slices.Sort(t[id])
 	}
 	return t
 }
