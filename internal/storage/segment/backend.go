@@ -62,7 +62,7 @@ func (s localSegment) noteScan(int64)                 {}
 func (s localSegment) noteCorruption(corruptionList)  {}
 func (s localSegment) allCorruption() corruptionList  { return s.knownCorruption() }
 
-// With the default index.interval.bytes, a longer interval has large batches, of which a scan may need only the headers.
+// With the default config, a longer interval has large batches, of which a scan may need only the headers.
 func (s localSegment) maxPrefetchedInterval() int64 { return 2 * closeBatchBytes }
 
 func (s localSegment) describe(info CachedInfo) CachedInfo          { return info }

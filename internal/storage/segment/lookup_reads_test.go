@@ -205,7 +205,7 @@ func TestLookupAmongSmallBatchesNeedsOneSystemCall(t *testing.T) {
 			byTime := c.logCalls
 			at, _, err := s.Find(c.offsets[i], c.size())
 			if byOffset := c.logCalls - byTime; at.LastOffset != c.offsets[i] || err != nil || byTime != 1 || byOffset != 1 {
-				t.Fatalf("batch %d of %d bytes: %d calls by time, %d by offset: %+v, %v", i, batchBytes, byTime, byOffset, at, err)
+				t.Fatalf("batch %d of %d bytes: %d and %d calls: %+v, %v", i, batchBytes, byTime, byOffset, at, err)
 			}
 		}
 		s.Release()
