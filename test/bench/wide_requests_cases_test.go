@@ -64,7 +64,8 @@ func expect[R kmsg.Response](request kmsg.Request, want int, count func(R, *tall
 			return err
 		}
 		var correct tally
-		if count(response, &correct); int(correct) != want {
+		count(response, &correct)
+		if int(correct) != want {
 			return fmt.Errorf("%d correct entries, want %d: %.600s", correct, want, fmt.Sprintf("%+v", response))
 		}
 		return nil

@@ -29,8 +29,8 @@ var wideSettings = map[string]string{
 //
 // One connection repeats a request and checks every response, while the other broker is idle. At each size, Kafka first
 // runs every case for a twelfth of -warm, and the time of its JIT compiler is not counted. The brokers alternate in
-// going first. A figure is the median of the rounds, and a ratio is the median of the rounds' ratios. A growth above 10
-// means that the cost grows faster than the job.
+// going first. A figure is the median of the rounds, and a ratio is the median of the rounds' ratios. A linear cost can
+// grow somewhat more than tenfold, because the large cluster does not fit into the processor's caches.
 //
 //	make bench-kafka ONLY=WideRequests BENCHFLAGS="-alone -cases 'time|fetch' -profile /tmp"
 func BenchmarkWideRequests(b *testing.B) {
