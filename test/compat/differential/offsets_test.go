@@ -31,6 +31,7 @@ type offsetQuery struct {
 func listOffsets(version int16, replica int32, isolation int8, topic string, queries ...offsetQuery) request {
 	return func(*side) kmsg.Request {
 		req := kmsg.NewPtrListOffsetsRequest()
+		req.TimeoutMillis = 30_000 // the recordings must not depend on the default of kmsg
 		req.SetVersion(version)
 		req.ReplicaID, req.IsolationLevel = replica, isolation
 		rt := kmsg.NewListOffsetsRequestTopic()
@@ -68,6 +69,7 @@ func (w *wireTest) testListOffsets(t *testing.T) {
 		w.same(t, "isolation 7", listOffsets(v, -1, 7, "offsets", offsetQuery{0, -1, -1}))
 		w.same(t, "no topics", func(*side) kmsg.Request {
 			req := kmsg.NewPtrListOffsetsRequest()
+			req.TimeoutMillis = 30_000
 			req.SetVersion(v)
 			return req
 		})
