@@ -3,6 +3,7 @@ package inspect
 import (
 	"errors"
 	"io/fs"
+	"maps"
 	"slices"
 
 	"tidemark/internal/offline/rawlog"
@@ -29,13 +30,14 @@ type outcomeReader struct {
 
 	near  *txnScanner           // starts at a queried batch, unaware of earlier transactions
 	ahead map[int64]*txnScanner // scanners that start at a snapshot, by its offset; nil if it is unusable
+	last  map[int64]*txnScanner // by producer: the last of those scanners that inherits its current transaction
 }
 
 // newOutcomeReader uses all segments of the partition, even if a command selects only some, because a marker can be in
 // any of them.
 func newOutcomeReader(fsys vfs.FS, t target.Target, listing *rawlog.Listing) *outcomeReader {
 	r := &outcomeReader{fs: fsys, dir: t.Dir, segments: listing.Segments(t.Dir), snapshots: listing.Snapshots,
-		marks: layout.ParseUndecided(listing.Others...), ahead: map[int64]*txnScanner{}}
+		marks: layout.ParseUndecided(listing.Others...), ahead: map[int64]*txnScanner{}, last: map[int64]*txnScanner{}}
 	for _, missing := range t.Missing { // no broker may have marked them yet
 		r.marks = append(r.marks, layout.Undecided{From: missing.First, To: missing.Last + 1})
 	}
@@ -66,29 +68,49 @@ func (r *outcomeReader) outcome(h record.Header) (visibility, error) {
 
 // scannerFor returns the scanner that is closest to the marker of a transactional batch. If a later snapshot still
 // shows the transaction as open, the scan starts at that snapshot.
-func (r *outcomeReader) scannerFor(h record.Header) (best *txnScanner, err error) {
-	for len(r.snapshots) > 0 && r.snapshots[0] <= h.BaseOffset {
-		passed := r.snapshots[0]
-		r.ahead[passed].close()
-		delete(r.ahead, passed)
-		r.snapshots = r.snapshots[1:]
+func (r *outcomeReader) scannerFor(h record.Header) (*txnScanner, error) {
+	r.passSnapshots(h.BaseOffset)
+	if known := r.last[h.ProducerID]; known != nil && known.inherited.holds(h) {
+		return known, nil
 	}
-	for _, offset := range r.snapshots {
-		scanner, err := r.scannerAt(offset)
-		if err != nil {
-			return nil, err
-		}
-		if scanner == nil {
-			continue
-		}
-		if !scanner.inherited.holds(h) {
-			break
-		}
-		best = scanner
-	}
+	best, err := r.lastInheriting(h)
 	if best == nil {
 		r.near.skipTo(h.BaseOffset)
-		best = r.near
+		return r.near, err
+	}
+	r.last[h.ProducerID] = best
+	return best, nil
+}
+
+// passSnapshots drops the snapshots up to an offset, and their scanners.
+func (r *outcomeReader) passSnapshots(offset int64) {
+	for ; len(r.snapshots) > 0 && r.snapshots[0] <= offset; r.snapshots = r.snapshots[1:] {
+		if passed := r.ahead[r.snapshots[0]]; passed != nil {
+			passed.close()
+			maps.DeleteFunc(r.last, func(_ int64, s *txnScanner) bool { return s == passed })
+		}
+		delete(r.ahead, r.snapshots[0])
+	}
+}
+
+// lastInheriting returns the scanner at the last snapshot that shows the transaction of a batch as open, or nil. Its
+// steps double, so that it reads few of the snapshots inside a long transaction.
+func (r *outcomeReader) lastInheriting(h record.Header) (best *txnScanner, err error) {
+	for rest, step := r.snapshots, 1; len(rest) > 0; {
+		i := min(step, len(rest)) - 1
+		scanner, err := r.scannerAt(rest[i])
+		switch {
+		case err != nil:
+			return nil, err
+		case scanner != nil && scanner.inherited.holds(h):
+			best, rest, step = scanner, rest[i+1:], 2*step
+		case scanner != nil:
+			rest, step = rest[:i], 1
+		case i == 0: // an unusable snapshot does not tell on which side the marker is
+			rest = rest[1:]
+		default:
+			step = 1
+		}
 	}
 	return best, nil
 }

@@ -20,6 +20,8 @@ type Span struct {
 	ReadAhead int
 	// SkipDeleted makes the iteration skip forward to the log start offset instead of failing on deleted offsets.
 	SkipDeleted bool
+	// Spanning is optional. It lets the iterations over consecutive spans share their search for aborted transactions.
+	Spanning *SpanningAborts
 }
 
 // Batch is a batch of an open log. It is valid until the iteration continues.
@@ -48,6 +50,9 @@ const (
 func (r *Reader) Batches(ctx context.Context, s Span) iter.Seq2[*Batch, error] {
 	return func(yield func(*Batch, error) bool) {
 		b := &Batch{span: s, scanner: new(record.Scanner), memory: r.BatchMemory()}
+		if s.Spanning == nil && s.Isolation == ReadCommitted {
+			b.span.Spanning = new(SpanningAborts)
+		}
 		for more := true; more && b.span.From < s.To; {
 			err := ctx.Err()
 			if err == nil {
@@ -74,7 +79,8 @@ func (r *Reader) yieldSlice(b *Batch, yield func(*Batch, error) bool) (more bool
 	upTo := min(end, r.SegmentEnd(s.To-1)) // corruption in a later segment does not concern the span
 	ahead := int(min(int64(s.ReadAhead), max(readAheadGrowth*b.yielded, firstReadAheadBytes)))
 	maxBytes := max(ahead, int(min(b.yielded, maxGrownReadBytes)), 1)
-	slice, err := r.Read(start, ReadOptions{MaxBytes: maxBytes, MinOneBatch: true, UpTo: upTo, Isolation: s.Isolation})
+	slice, err := r.Read(start, ReadOptions{MaxBytes: maxBytes, MinOneBatch: true, UpTo: upTo, Isolation: s.Isolation,
+		Spanning: s.Spanning})
 	if err != nil {
 		return false, err
 	}

@@ -60,7 +60,7 @@ func (l *Log) replayBefore(v *logView, i int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	before, err := l.acquireBefore(v.segments[i])
+	before, err := l.acquireBefore(v.segments[i], 0)
 	if err != nil {
 		return nil, err
 	}

@@ -35,6 +35,8 @@ type Reader struct {
 	remote remoteCache
 	seals  *verification.Store // has its own lock
 
+	lastTxnScan atomic.Pointer[openTxnScan] // see openTxnsBefore
+
 	// truncateMu is held while a truncation changes files. A reader takes it only after an error; see outdated. It is
 	// separate from Log.renameMu, so that such a reader does not wait for the syncs of retention or of a commit.
 	truncateMu locks.Mutex

@@ -24,6 +24,8 @@ type Search struct {
 	Stats    commitlog.IndexStats
 	LogBytes int64 // size of the batches read
 	Work     int64 // bytes read from the log and its indexes, plus the size of the decoded keys and values
+
+	spanning *commitlog.SpanningAborts // of the current call of Run
 }
 
 // Visitor receives a match, which is valid only during the call.
@@ -39,6 +41,7 @@ var errPaused = errors.New("the search is paused")
 // It checks ctx and MaxWork only after a batch or a segment, so every call makes progress even if the indexes are slow
 // to load. After a corruption error, From is past the corrupt range, so that the search can continue.
 func (s *Search) Run(ctx context.Context, r *commitlog.Reader, fn Visitor) (err error) {
+	s.spanning = new(commitlog.SpanningAborts)
 	for s.From = max(s.From, r.StartOffset()); s.From < s.To && err == nil; {
 		err = s.readSegment(ctx, r, fn)
 	}
@@ -83,7 +86,7 @@ func (s *Search) readSegment(ctx context.Context, r *commitlog.Reader, fn Visito
 func (s *Search) readRange(ctx context.Context, r *commitlog.Reader, stretch commitlog.Stretch, fn Visitor) error {
 	s.From = max(s.From, stretch.From)
 	span := commitlog.Span{From: s.From, To: stretch.To, Isolation: s.Isolation, SkipDeleted: true,
-		ReadAhead: int(min(stretch.SizeBytes(), maxReadBytes))}
+		ReadAhead: int(min(stretch.SizeBytes(), maxReadBytes)), Spanning: s.spanning}
 	for b, err := range r.Batches(context.WithoutCancel(ctx), span) {
 		if err != nil {
 			s.From = r.AfterCorruption(s.From)
