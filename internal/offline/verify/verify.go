@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -20,7 +21,7 @@ import (
 // Options configures [Run].
 type Options struct {
 	Settings *target.Settings // required
-	Jobs     int              // segments to check in parallel; 0 means one per processor
+	Jobs     int              // segments to check in parallel; see [Workers]
 	// NowMs, if it is positive, turns on the check for timestamps in the future.
 	NowMs int64
 	// Report is called with each finding, one call at a time, partition by partition in the order of the targets.
@@ -86,6 +87,12 @@ func (s *Summary) Found() (n int64) {
 	return n
 }
 
+// MaxWorkers limits the segments that are checked in parallel, because each needs a thread, descriptors and buffers.
+const MaxWorkers = 256
+
+// Workers returns the number of segments to check in parallel. A wish of 0 means one per processor.
+func Workers(wish int) int { return min(cmp.Or(max(wish, 0), runtime.GOMAXPROCS(0)), MaxWorkers) }
+
 // Run checks every file of the targets, and the log directories that were named as a whole. It only reads, and its
 // memory does not grow with the size of the logs. Problems in the data are findings; errors come from the disk or from
 // ctx.
@@ -94,10 +101,7 @@ func Run(ctx context.Context, fsys vfs.FS, targets []target.Target, o Options) (
 		summary: Summary{Type: "summary", Findings: map[Severity]int64{}}}
 	v.histories = topicHistoryCache{fs: fsys, settings: o.Settings, read: make(map[*target.Metadata]*topicHistory)}
 	v.summary.ZooKeeperMode = len(target.ZooKeeperModeDirs(fsys, targets)) > 0
-	jobs := o.Jobs
-	if jobs <= 0 {
-		jobs = runtime.GOMAXPROCS(0)
-	}
+	jobs := Workers(o.Jobs)
 	v.caller = ctx
 	v.group, v.ctx = errgroup.WithContext(ctx)
 	v.group.SetLimit(jobs)

@@ -1,14 +1,12 @@
 package verifybucket
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"path/filepath"
-	"runtime"
 	"strings"
 
 	"tidemark/internal/offline/target"
@@ -52,8 +50,7 @@ func (v *verifier) readRecords(ctx context.Context, all []*partitionCheck) error
 		}
 	}
 	add, end := v.Progress("verify", total)
-	jobs := cmp.Or(max(v.Jobs, 0), runtime.GOMAXPROCS(0))
-	err := forEachParallel(ctx, jobs, checks, func(ctx context.Context, r *deepCheck) error {
+	err := forEachParallel(ctx, verify.Workers(v.Jobs), checks, func(ctx context.Context, r *deepCheck) error {
 		err := r.read(ctx, add)
 		switch {
 		case isInaccessible(err): // checkAccess reports it
