@@ -154,7 +154,7 @@ func (l *Log) checkCompacted(ctx context.Context, searched filter.Filter, end in
 	}
 	name, _ := layout.PartitionDirAt(l.reader.Dir())
 	file := filepath.Join(filepath.Dir(l.reader.Dir()), checkpoint.CleanerOffsetFile)
-	cleaned, err := checkpoint.ReadOffsets(l.reader.FS(), file)
+	cleaned, err := l.checkpoints.ReadOffsets(l.reader.FS(), file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/jobs/keyindexer"
 	"tidemark/record"
 )
@@ -42,12 +43,13 @@ type Log struct {
 	reader          *commitlog.Reader
 	writer          *commitlog.Log      // nil in a read-only store
 	keys            *keyindexer.Indexer // nil in a read-only store
+	checkpoints     *checkpoint.Cache
 	highWatermarkMu sync.Mutex
 	stable          atomic.Pointer[int64] // caches the last stable offset in a read-only store
 }
 
 func (s *Store) writableLog(log *commitlog.Log) *Log {
-	return &Log{reader: &log.Reader, writer: log, keys: s.set.KeyIndexer()}
+	return &Log{reader: &log.Reader, writer: log, keys: s.set.KeyIndexer(), checkpoints: s.checkpoints}
 }
 
 // StartOffset returns the first offset that can be read.

@@ -89,6 +89,8 @@ type Store struct {
 	set      *logdir.Manager // nil in a read-only store
 	schedule *schedule
 
+	checkpoints *checkpoint.Cache // shared by all logs
+
 	mu     sync.Mutex
 	logs   map[Partition]*Log
 	closed bool
@@ -180,7 +182,7 @@ func newStore(dir string, o Options) (*Store, error) {
 	}
 	c.RemoteStorageEnable = false // otherwise retention would wait forever for segments to be uploaded
 	c.KeyIndex = o.KeyIndex
-	s := &Store{dir: dir, fs: o.FS, config: c, logs: map[Partition]*Log{}}
+	s := &Store{dir: dir, fs: o.FS, config: c, logs: map[Partition]*Log{}, checkpoints: new(checkpoint.Cache)}
 	if s.fs == nil {
 		s.fs = vfs.OS()
 	}
@@ -294,7 +296,7 @@ func (s *Store) open(p Partition) (*Log, error) {
 	if _, err := s.fs.Stat(partitionDir); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnknownPartition, err)
 	}
-	starts, err := checkpoint.ReadOffsets(s.fs, filepath.Join(s.dir, checkpoint.LogStartOffsetFile))
+	starts, err := s.checkpoints.ReadOffsets(s.base, filepath.Join(s.dir, checkpoint.LogStartOffsetFile))
 	if err != nil {
 		return nil, err
 	}
@@ -308,7 +310,7 @@ func (s *Store) open(p Partition) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Log{reader: reader}, nil
+	return &Log{reader: reader, checkpoints: s.checkpoints}, nil
 }
 
 // keep caches a log. If two goroutines opened the same log at once, the first one wins.

@@ -70,7 +70,7 @@ func Segments(fsys vfs.FS, t target.Target, cfg commitlog.Config, o inspect.CatO
 		return nil, err
 	}
 	// The destination may be a log directory. A malformed checkpoint can be ignored, because the broker replaces it.
-	if starts, _ := checkpoint.ReadOffsets(fsys, filepath.Join(out,
+	if starts, _ := t.Checkpoints.ReadOffsets(fsys, filepath.Join(out,
 		checkpoint.LogStartOffsetFile)); starts[t.TopicPartition()] > span.From {
 		return nil, fmt.Errorf("%s still has the start offset %d of an earlier %s, so a broker would drop the records "+
 			"below it: remove that line and lower the count in the second line, or export to another directory",

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"iter"
-	"path/filepath"
 	"time"
 
 	"tidemark/internal/human"
@@ -73,7 +72,7 @@ func compactionOf(fsys vfs.FS, t target.Target, cfg commitlog.Config, settings *
 	if t.LogDir != "" && t.State == layout.Live && t.Configs == nil {
 		// A partition without an entry has not been compacted here, but a replica may have copied a compacted log. An
 		// unreadable checkpoint leaves the position unknown too.
-		offsets, _ := checkpoint.ReadOffsets(fsys, filepath.Join(t.LogDir, checkpoint.CleanerOffsetFile))
+		offsets, _ := t.ReadCheckpoint(fsys, checkpoint.CleanerOffsetFile)
 		s.CleanedTo = cmp.Or(offsets[t.TopicPartition()], -1)
 	}
 	return s, nil

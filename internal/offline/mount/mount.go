@@ -95,6 +95,7 @@ func (m *FS) MountBucket(loc *Location, entries []Entry) ([]Partition, error) {
 		return nil, err
 	}
 	all := make([]Partition, len(entries))
+	checkpoints := new(checkpoint.Cache)
 	var loaded []*catalog.Partition
 	for i, result := range loc.Load(m.ctx, entries) {
 		remote := &remoteDir{mount: m, store: loc.Store, bucketOnly: true, err: result.Err}
@@ -102,6 +103,7 @@ func (m *FS) MountBucket(loc *Location, entries []Entry) ([]Partition, error) {
 		m.remoteDirs[path] = remote
 		all[i] = Partition{Cost: result.Cost,
 			Target: target.InBucket(loc.Dir, loc.DirOf(result.Entry), result.Name, loc.AllPartitions())}
+		all[i].Target.Checkpoints = checkpoints
 		all[i].Target.Remote = &target.Remote{Described: remote.described, BucketOnly: true}
 		if result.Err != nil {
 			result.Partition = &catalog.Partition{ID: result.ID}

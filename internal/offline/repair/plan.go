@@ -45,8 +45,7 @@ func newPartitionPlan(fsys vfs.FS, t target.Target, s *target.Settings, found []
 		cfg.IndexIntervalBytes = int32(guessInterval(whole, int64(cfg.IndexIntervalBytes)))
 	}
 	p.cfg, p.tiered = cfg, target.IsTiered(set)
-	if starts, err := checkpoint.ReadOffsets(fsys, filepath.Join(t.LogDir, checkpoint.LogStartOffsetFile)); err == nil &&
-		t.LogDir != "" {
+	if starts, err := t.ReadCheckpoint(fsys, checkpoint.LogStartOffsetFile); err == nil && t.LogDir != "" {
 		p.tiered = p.tiered || s.MaybeTiered(t, starts)
 	}
 	return p

@@ -45,7 +45,7 @@ func holdsRecords(t Target, log *commitlog.Reader, tail batchlog.BadRange) (bool
 	var flushedTo int64
 	var clean bool
 	if t.LogDir != "" && t.State == layout.Live {
-		points, _ := checkpoint.ReadOffsets(log.FS(), filepath.Join(t.LogDir, checkpoint.RecoveryPointFile))
+		points, _ := t.ReadCheckpoint(log.FS(), checkpoint.RecoveryPointFile)
 		flushedTo = points[t.TopicPartition()]
 		_, err := log.FS().Stat(filepath.Join(t.LogDir, layout.CleanShutdownFile))
 		clean = err == nil

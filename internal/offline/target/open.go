@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"tidemark/internal/kafka"
 	"tidemark/internal/offline/scan"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/commitlog/recovery"
@@ -75,35 +74,14 @@ func StartOffset(fsys vfs.FS, t Target) int64 {
 	if t.LogDir == "" || t.State != layout.Live {
 		return 0
 	}
-	starts := t.starts
-	if starts == nil {
-		starts = readStarts(fsys, t.LogDir)
-	}
-	if starts.err != nil {
+	offsets, err := t.ReadCheckpoint(fsys, checkpoint.LogStartOffsetFile)
+	if err != nil {
 		return 0
 	}
-	return logdir.OwnStartOffset(fsys, t.LogDir, t.Dir, starts.offsets[t.TopicPartition()])
+	return logdir.OwnStartOffset(fsys, t.LogDir, t.Dir, offsets[t.TopicPartition()])
 }
 
-// checkpointedStarts is the result of reading the log start offsets of a log directory.
-type checkpointedStarts struct {
-	offsets map[kafka.TopicPartition]int64
-	err     error
-}
-
-func readStarts(fsys vfs.FS, logDir string) *checkpointedStarts {
-	offsets, err := checkpoint.ReadOffsets(fsys, filepath.Join(logDir, checkpoint.LogStartOffsetFile))
-	return &checkpointedStarts{offsets, err}
-}
-
-// LoadStartOffsets reads the checkpoint of each log directory once, instead of once for each of its partitions. The
-// targets then keep these offsets, so it does not suit a command that follows or changes a log.
-func LoadStartOffsets(fsys vfs.FS, targets []Target) {
-	byDir := map[string]*checkpointedStarts{}
-	for i, t := range targets {
-		if t.LogDir != "" && byDir[t.LogDir] == nil {
-			byDir[t.LogDir] = readStarts(fsys, t.LogDir)
-		}
-		targets[i].starts = byDir[t.LogDir]
-	}
+// ReadCheckpoint returns an offset checkpoint of the target's log directory. The caller must not change the result.
+func (t Target) ReadCheckpoint(fsys vfs.FS, file string) (checkpoint.Offsets, error) {
+	return t.Checkpoints.ReadOffsets(fsys, filepath.Join(t.LogDir, file))
 }

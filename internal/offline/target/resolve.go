@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
 )
@@ -14,8 +15,7 @@ import (
 //
 // The error is a *fs.PathError, or explains why a path is none of the three.
 func Resolve(fsys vfs.FS, paths []string) ([]Target, error) {
-	several := len(paths) > 1 // they may come from a wildcard
-	var out []Target
+	r := resolver{fs: fsys, several: len(paths) > 1, isLogDir: map[string]bool{}}
 	var expanded []string // the directories that a shell has listed for DIR/*
 	for _, path := range paths {
 		info, err := layout.Stat(fsys, path)
@@ -24,21 +24,31 @@ func Resolve(fsys vfs.FS, paths []string) ([]Target, error) {
 		}
 		switch {
 		case info.IsDir():
-			out, err = addDir(fsys, out, filepath.Clean(path), several)
-		case several && selectsDir(path):
+			err = r.addDir(filepath.Clean(path))
+		case r.several && selectsDir(path):
 			expanded = append(expanded, Absolute(filepath.Dir(path)))
-			out, err = addDir(fsys, out, filepath.Dir(path), several)
+			err = r.addDir(filepath.Dir(path))
 		default:
-			out, err = addFile(fsys, out, path, several)
+			err = r.addFile(path)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
-	for i, t := range out {
-		out[i].named = !t.whole && !slices.Contains(expanded, filepath.Dir(Absolute(t.Dir)))
+	checkpoints := new(checkpoint.Cache)
+	for i, t := range r.found {
+		r.found[i].Checkpoints = checkpoints
+		r.found[i].named = !t.whole && !slices.Contains(expanded, filepath.Dir(Absolute(t.Dir)))
 	}
-	return mergeDuplicates(out), nil
+	return mergeDuplicates(r.found), nil
+}
+
+// resolver is one call of [Resolve].
+type resolver struct {
+	fs       vfs.FS
+	several  bool // there are several paths, which may come from a wildcard
+	found    []Target
+	isLogDir map[string]bool // by parent of a partition directory
 }
 
 // mergeDuplicates merges targets with the same directory, as when a partition and its log directory are both named.
@@ -73,23 +83,28 @@ func (t *Target) merge(other Target) {
 
 // partitionTarget describes a partition directory that was named directly. Its parent counts as its log directory if it
 // looks like one.
-func partitionTarget(fsys vfs.FS, path string) Target {
+func (r *resolver) partitionTarget(path string) Target {
 	name, _ := layout.PartitionDirAt(path)
 	t := newTarget(path, name)
 	parent := filepath.Dir(Absolute(path))
-	if entries, err := fsys.ReadDir(parent); err == nil && layout.IsLogDir(entries) {
+	if _, listed := r.isLogDir[parent]; !listed {
+		entries, err := r.fs.ReadDir(parent)
+		r.isLogDir[parent] = err == nil && layout.IsLogDir(entries)
+	}
+	if r.isLogDir[parent] {
 		t.LogDir = parent
 	}
 	return t
 }
 
-// addDir adds a partition directory, or those in a log directory. several means that the user gave more than one path.
-// A directory such as lost+found is then no error, because a wildcard matches it.
-func addDir(fsys vfs.FS, out []Target, path string, several bool) ([]Target, error) {
-	found, err := layout.FindPartitionDirs(fsys, path)
+// addDir adds a partition directory, or those in a log directory. Among several paths, a directory such as
+// lost+found is no error, because a wildcard matches it.
+func (r *resolver) addDir(path string) error {
+	found, err := layout.FindPartitionDirs(r.fs, path)
 	for _, l := range found {
 		if l.Path == path {
-			return append(out, partitionTarget(fsys, path)), nil
+			r.found = append(r.found, r.partitionTarget(path))
+			return nil
 		}
 		t := newTarget(l.Path, l.PartitionDir)
 		t.LogDir = path
@@ -97,12 +112,12 @@ func addDir(fsys vfs.FS, out []Target, path string, several bool) ([]Target, err
 		if l.Lost != nil {
 			t.linkErr = layout.BrokenLink(l.Path, l.Lost)
 		}
-		out = append(out, t)
+		r.found = append(r.found, t)
 	}
-	if several && layout.IsSystemName(filepath.Base(path)) {
-		return out, nil
+	if r.several && layout.IsSystemName(filepath.Base(path)) {
+		return nil
 	}
-	return out, err
+	return err
 }
 
 func newTarget(dir string, f layout.PartitionDir) Target {

@@ -10,7 +10,6 @@ import (
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/segment"
-	"tidemark/vfs"
 )
 
 // dirFiles lists the files at the top level of a log directory.
@@ -31,32 +30,33 @@ func selectsDir(path string) bool {
 
 // addFile adds the segment that a file belongs to, extending the last target if it is in the same directory. Among
 // several paths a producer snapshot is skipped, because a wildcard matches it along with its segment.
-func addFile(fsys vfs.FS, out []Target, path string, several bool) ([]Target, error) {
+func (r *resolver) addFile(path string) error {
 	base, kind, ok := layout.ParseFile(filepath.Base(path))
 	switch {
 	case !ok:
-		return nil, fmt.Errorf("%s: not a file of a partition (NNNNNNNNNNNNNNNNNNNN.log, .index, …)", path)
-	case several && kind == layout.Snapshot:
-		return out, nil
+		return fmt.Errorf("%s: not a file of a partition (NNNNNNNNNNNNNNNNNNNN.log, .index, …)", path)
+	case r.several && kind == layout.Snapshot:
+		return nil
 	case !rawlog.IsSegmentFile(kind):
-		return nil, notSegment(path, kind)
+		return notSegment(path, kind)
 	}
 	dir := filepath.Dir(path)
 	log := filepath.Join(dir, layout.FileName(base, layout.Log))
-	if size, err := rawlog.FileSize(fsys, log); err != nil {
-		return nil, err
+	if size, err := rawlog.FileSize(r.fs, log); err != nil {
+		return err
 	} else if size < 0 {
-		return nil, fmt.Errorf("%s: the segment's records are in %s, which is missing", path, log)
+		return fmt.Errorf("%s: the segment's records are in %s, which is missing", path, log)
 	}
-	if n := len(out); n > 0 && out[n-1].Dir == dir && out[n-1].Segments != nil {
-		if !out[n-1].Selects(base) {
-			out[n-1].Segments = append(out[n-1].Segments, base)
+	if n := len(r.found); n > 0 && r.found[n-1].Dir == dir && r.found[n-1].Segments != nil {
+		if !r.found[n-1].Selects(base) {
+			r.found[n-1].Segments = append(r.found[n-1].Segments, base)
 		}
-		return out, nil
+		return nil
 	}
-	t := partitionTarget(fsys, dir)
+	t := r.partitionTarget(dir)
 	t.Segments = []int64{base}
-	return append(out, t), nil
+	r.found = append(r.found, t)
+	return nil
 }
 
 // compressedExtensions lists the extensions of compressed files.

@@ -8,6 +8,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/offline/rawlog"
 	"tidemark/internal/offline/scan"
+	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/integrity/selfheal"
 	"tidemark/internal/storage/segment"
@@ -33,12 +34,12 @@ type Target struct {
 	Configs map[string]string `json:"-"`
 	// Missing holds the offsets whose segment files were removed or shortened; see [Settings.NoteMissing].
 	Missing []selfheal.OffsetSpan `json:"-"`
+	// Checkpoints is shared by the targets of a command, so that they do not each read the same files. It may be nil.
+	Checkpoints *checkpoint.Cache `json:"-"`
 
 	whole   bool  // the user named the whole log directory
 	named   bool  // the user named the directory or its files
 	linkErr error // set if the directory is a broken link
-
-	starts *checkpointedStarts // nil unless [LoadStartOffsets] has set it
 }
 
 // Remote is the part of a target that is in object storage.

@@ -102,8 +102,9 @@ func newOptions(env *cli.Env) *options {
 }
 
 // Command returns "tidemark log" with its subcommands. They print their own errors and return a [cli.Exit].
-func Command(env *cli.Env) *cobra.Command {
-	o := newOptions(env)
+func Command(env *cli.Env) *cobra.Command { return logCommand(newOptions(env)) }
+
+func logCommand(o *options) *cobra.Command {
 	c := o.ParentCommand(&cobra.Command{
 		Use:     "log COMMAND DIR...",
 		Short:   "Search records in files or a running cluster, and verify and repair logs",

@@ -83,7 +83,6 @@ func (o *options) list(args []string, sortKey string, segments, scan bool) error
 		return err
 	}
 	inspect.SortTargets(in.targets)
-	target.LoadStartOffsets(o.FS, in.targets)
 	bar := console.NoProgress()
 	if scan {
 		bar = o.startProgress("ls", in.targets)

@@ -23,9 +23,14 @@ type Dir struct {
 // ReadDir reads a log directory's checkpoints and clean shutdown marker. It calls onError for each unreadable
 // checkpoint, and fails only if the marker cannot be read. The returned checkpoints are valid even then.
 func ReadDir(fsys vfs.FS, path string, onError func(file string, err error)) (Dir, error) {
+	return ReadDirThrough(nil, fsys, path, onError)
+}
+
+// ReadDirThrough is like [ReadDir], but takes the checkpoints from a cache.
+func ReadDirThrough(cache *checkpoint.Cache, fsys vfs.FS, path string, onError func(string, error)) (Dir, error) {
 	marker, err := checkpoint.ReadCleanShutdown(fsys, path)
 	read := func(file string) checkpoint.Offsets {
-		entries, err := checkpoint.ReadOffsets(fsys, filepath.Join(path, file))
+		entries, err := cache.ReadOffsets(fsys, filepath.Join(path, file))
 		if err != nil {
 			onError(file, err)
 		}
