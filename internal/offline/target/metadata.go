@@ -5,12 +5,14 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"sync"
 	"strings"
 
 	"tidemark/internal/cluster/metadata/metalog"
 	"tidemark/internal/config"
 	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
+	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/vfs"
@@ -23,6 +25,14 @@ type Metadata struct {
 	Complete bool // the metadata log exists and was read without error
 
 	node *config.Node // the broker's properties with the dynamic configs of Image
+
+	topics sync.Map // caches the topicConfig of each topic, by name
+}
+
+// topicConfig is the result of [Settings.Topic].
+type topicConfig struct {
+	config commitlog.Config
+	set    map[string]string
 }
 
 // Metadata returns the metadata of the node that owns a log directory. The result is cached.

@@ -60,11 +60,19 @@ func (s *Settings) Topic(t Target) (commitlog.Config, map[string]string) {
 		return s.TopicWith(t.Configs)
 	}
 	m := s.Metadata(t.LogDir)
-	cfg, own := s.resolve(m.node, m.Image.Config(metadata.TopicConfigs(t.Topic)).Map())
-	cfg.RemoteStorageEnable = cfg.RemoteStorageEnable && !config.NeverTiered(t.Topic)
+	known, found := m.topics.Load(t.Topic)
+	if !found {
+		known, _ = m.topics.LoadOrStore(t.Topic, s.storedTopic(m, t.Topic))
+	}
+	return known.(topicConfig).config, maps.Clone(known.(topicConfig).set)
+}
+
+func (s *Settings) storedTopic(m *Metadata, topic string) topicConfig {
+	cfg, own := s.resolve(m.node, m.Image.Config(metadata.TopicConfigs(topic)).Map())
+	cfg.RemoteStorageEnable = cfg.RemoteStorageEnable && !config.NeverTiered(topic)
 	set := m.node.DynamicTopicDefaults()
 	maps.Copy(set, own)
-	return cfg, set
+	return topicConfig{cfg, set}
 }
 
 // TopicWith is like Topic, for a topic with the given configs in place of those in the metadata log.

@@ -1,6 +1,7 @@
 package filecache
 
 import (
+	"bytes"
 	"os"
 	"unsafe"
 
@@ -23,12 +24,15 @@ func disableReadAhead(fd uintptr) {
 // does not read the file. Linux reports every page as cached unless the caller owns the file or may write to it.
 func Residency(fd uintptr, pos, n int64) ([]byte, error) {
 	start := pos - pos%pageSize
+	pages := make([]byte, (pos+n-start+pageSize-1)/pageSize)
+	if len(pages) == 0 || allCached(fd, start, len(pages)) {
+		return bytes.Repeat([]byte{1}, len(pages)), nil
+	}
 	mapping, err := unix.Mmap(int(fd), start, int(pos+n-start), unix.PROT_READ, unix.MAP_SHARED)
 	if err != nil {
 		return nil, os.NewSyscallError("mmap", err)
 	}
 	defer func() { _ = unix.Munmap(mapping) }() // it fails only for an invalid range
-	pages := make([]byte, (int64(len(mapping))+pageSize-1)/pageSize)
 	_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapping[0])), uintptr(len(mapping)),
 		uintptr(unsafe.Pointer(&pages[0])))
 	if errno != 0 {
@@ -38,4 +42,11 @@ func Residency(fd uintptr, pos, n int64) ([]byte, error) {
 		pages[i] &= 1 // the other bits are reserved
 	}
 	return pages, nil
+}
+
+// allCached asks cachestat(2), which costs far less than a mapping. It returns false where that call does not work.
+func allCached(fd uintptr, start int64, pages int) bool {
+	var out unix.Cachestat_t
+	in := unix.CachestatRange{Off: uint64(start), Len: uint64(pages) * uint64(pageSize)}
+	return unix.Cachestat(uint(fd), &in, &out, 0) == nil && out.Cache == uint64(pages)
 }
