@@ -194,6 +194,7 @@ func newStore(dir string, o Options) (*Store, error) {
 func (s *Store) openFilesOn(fsys vfs.FS) {
 	s.files = filecache.New(fsys, min(vfs.Descriptors()/4, openFiles))
 	s.fs = s.files.FS()
+	s.base = s.files.Yielding(s.base)
 }
 
 func newID() (id kafka.UUID) {

@@ -38,8 +38,13 @@ type Stats struct {
 // New returns a cache of at most limit descriptors on fsys. A limit below 1 counts as 1.
 func New(fsys vfs.FS, limit int) *Cache {
 	c := &Cache{limit: max(limit, 1)}
-	c.fsys = vfs.Patient(fsys, func(int) bool { return c.Spare(spareAtOnce) > 0 })
+	c.fsys = c.Yielding(fsys)
 	return c
+}
+
+// Yielding wraps another file system, so that it gets descriptors from the cache as [Cache.FS] does.
+func (c *Cache) Yielding(fsys vfs.FS) vfs.FS {
+	return vfs.Patient(fsys, func(int) bool { return c.Spare(spareAtOnce) > 0 })
 }
 
 // spareAtOnce is the number of files to close when the process runs out of descriptors. It is more than one because
