@@ -52,7 +52,7 @@ func usedBytes(f vfs.File, name string, info fs.FileInfo, active bool) (int64, e
 		return info.Size(), nil
 	}
 	end, width := rawlog.DataEnd(f, info.Size()), entrySizes[filepath.Ext(name)]
-	if width == 0 || end == info.Size() && !active {
+	if width == 0 || end == 0 || end == info.Size() && !active {
 		return end, nil
 	}
 	rawlog.DisableReadAhead(f)
@@ -64,19 +64,44 @@ func usedBytes(f vfs.File, name string, info fs.FileInfo, active bool) (int64, e
 // Measure returns the statistics of the selected segments from the sizes of their files. It reads no batches, and
 // leaves the residency unknown. Errors come from the disk.
 func Measure(fsys vfs.FS, t target.Target, cfg commitlog.Config) (Stats, error) {
-	st := New(cfg)
 	listing, err := rawlog.ListDir(fsys, t.Dir)
 	if err != nil {
-		return st, err
+		return New(cfg), err
 	}
+	return measure(fsys, t, cfg, listing, nil)
+}
+
+// SampleAndMeasure combines [SampleIndexes] and [Measure], and opens no file twice.
+func SampleAndMeasure(fsys vfs.FS, t target.Target, cfg commitlog.Config, listing *rawlog.Listing,
+) (sample KindResidency, st Stats, err error) {
+	sizes := map[string]int64{}
+	for file := range sampledIndexes(fsys, t.Dir, listing.Logs) {
+		sample.add(file)
+		sizes[file.File] = file.Bytes
+	}
+	st, err = measure(fsys, t, cfg, listing, sizes)
+	return sample, st, err
+}
+
+// measure takes the [UsedBytes] of some files from known.
+func measure(fsys vfs.FS, t target.Target, cfg commitlog.Config, listing *rawlog.Listing, known map[string]int64,
+) (Stats, error) {
+	st := New(cfg)
 	for i, base := range listing.Logs {
 		if !t.Selects(base) {
 			continue
 		}
 		active := listing.NextBase(i) < 0
-		log, logErr := UsedBytes(fsys, path(t.Dir, base, layout.Log), active)
-		offsets, offsetsErr := UsedBytes(fsys, path(t.Dir, base, layout.OffsetIndex), active)
-		times, timesErr := UsedBytes(fsys, path(t.Dir, base, layout.TimeIndex), active)
+		used := func(suffix string) (int64, error) {
+			name := path(t.Dir, base, suffix)
+			if bytes, found := known[name]; found {
+				return bytes, nil
+			}
+			return UsedBytes(fsys, name, active)
+		}
+		log, logErr := used(layout.Log)
+		offsets, offsetsErr := used(layout.OffsetIndex)
+		times, timesErr := used(layout.TimeIndex)
 		if err := cmp.Or(logErr, offsetsErr, timesErr); err != nil {
 			return st, err
 		}

@@ -1,6 +1,8 @@
 package indexstats
 
 import (
+	"iter"
+
 	"tidemark/vfs"
 )
 
@@ -25,14 +27,23 @@ const sampledSegments = 16
 // SampleIndexes measures the offset and time indexes of a few evenly spaced segments, and skips unreadable files. The
 // base offsets are ascending, and end with that of the active segment.
 func SampleIndexes(fsys vfs.FS, dir string, bases []int64) (sum KindResidency) {
-	n := min(len(bases), sampledSegments)
-	for i := range n {
-		at := (2*i + 1) * len(bases) / (2 * n)
-		for suffix := range entrySizes {
-			if file, err := fileResidency(fsys, path(dir, bases[at], suffix), at == len(bases)-1); err == nil {
-				sum.add(file)
+	for file := range sampledIndexes(fsys, dir, bases) {
+		sum.add(file)
+	}
+	return sum
+}
+
+func sampledIndexes(fsys vfs.FS, dir string, bases []int64) iter.Seq[FileResidency] {
+	return func(yield func(FileResidency) bool) {
+		n := min(len(bases), sampledSegments)
+		for i := range n {
+			at := (2*i + 1) * len(bases) / (2 * n)
+			for suffix := range entrySizes {
+				file, err := fileResidency(fsys, path(dir, bases[at], suffix), at == len(bases)-1)
+				if err == nil && !yield(file) {
+					return
+				}
 			}
 		}
 	}
-	return sum
 }

@@ -82,12 +82,10 @@ func ReadProfile(ctx context.Context, fsys vfs.FS, t target.Target, o ProfileOpt
 		return nil, err
 	}
 	p := &profiler{Profile: Profile{FirstMs: -1, CorruptAt: -1, LatestMs: o.WrittenMs}, o: o, fs: fsys, t: t, listing: f}
-	p.IndexCache = indexstats.SampleIndexes(fsys, t.Dir, f.Logs) // before any read fills the cache
-	indexes, err := indexstats.Measure(fsys, t, o.Config)
-	if err != nil {
+	// This must precede all reads, which fill the page cache.
+	if p.IndexCache, p.Indexes, err = indexstats.SampleAndMeasure(fsys, t, o.Config, f); err != nil {
 		return nil, err
 	}
-	p.Indexes = indexes
 	if o.Log != nil {
 		p.log = &o.Log.Reader
 	} else {
