@@ -15,6 +15,7 @@ import (
 	"tidemark/internal/base/memlimit"
 	"tidemark/internal/broker"
 	"tidemark/internal/config"
+	"tidemark/internal/observe/survey"
 	"tidemark/record"
 	"tidemark/test/harness/brokertest"
 	"tidemark/test/harness/must"
@@ -235,6 +236,9 @@ func TestMemoryLimitMakesSurveysPartial(t *testing.T) {
 		if c := surveyor.Take(t.Context()); len(c.Groups) != 2 || c.GroupsErr() != nil || c.Groups[0].Lags[0].Partial {
 			t.Errorf("with memory: %+v, %v", c.Groups, c.GroupsErr())
 		}
+		if c := surveyor.TakeFor(t.Context(), survey.Scope{Topic: "absent"}); !c.Groups[0].Lags[0].Partial {
+			t.Errorf("outside the scope: %+v", c.Groups)
+		}
 		n.expect("produce", n.produce(n.batch(-1, -1, 1)), nil)
 		n.live.Store(85<<20 - 200) // leaves room for the lag of one offset at a time
 		time.Sleep(time.Second)
@@ -243,7 +247,8 @@ func TestMemoryLimitMakesSurveysPartial(t *testing.T) {
 		if c := surveyor.Take(t.Context()); len(c.Groups) != 0 || c.GroupsErr() == nil || len(c.Partitions) == 0 {
 			t.Errorf("without memory: %+v, %v", c.Groups, c.GroupsErr())
 		}
-		if c := surveyor.TakeFor(t.Context(), "old"); len(c.Groups) != 1 || !c.Groups[0].Lags[0].Partial {
+		if c := surveyor.TakeFor(t.Context(), survey.Scope{Group: "old"}); len(c.Groups) != 1 ||
+			!c.Groups[0].Lags[0].Partial {
 			t.Errorf("one group without memory: %+v", c.Groups)
 		}
 	})

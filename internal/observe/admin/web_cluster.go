@@ -27,8 +27,8 @@ func newWebCluster(p *Port) webCluster {
 	return c
 }
 
-func (c webCluster) Survey(ctx context.Context, group string) *survey.Cluster {
-	return c.p.surveyor.TakeFor(ctx, group)
+func (c webCluster) Survey(ctx context.Context, scope survey.Scope) *survey.Cluster {
+	return c.p.surveyor.TakeFor(ctx, scope)
 }
 
 func (c webCluster) Explain(ctx context.Context, q why.Question) (*why.Report, error) {

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"time"
 
+	"tidemark/internal/observe/survey"
 	"tidemark/internal/observe/why"
 )
 
@@ -19,7 +20,7 @@ const explainTimeout = idleTimeout / 2
 func (p *Port) explain(ctx context.Context, q why.Question) (*why.Report, error) {
 	ctx, cancel := context.WithTimeout(ctx, explainTimeout)
 	defer cancel()
-	c := p.surveyor.TakeFor(ctx, q.Group)
+	c := p.surveyor.TakeFor(ctx, survey.Scope{Group: q.Group})
 	if q.Group != "" && c.Group(q.Group) == nil { // list all groups, so that the error can suggest a similar name
 		c = p.surveyor.Take(ctx)
 	}

@@ -31,10 +31,20 @@ const lagTime = 200 * time.Millisecond
 var errUnregistered = errors.New("it has never registered with the cluster")
 
 // Take surveys the cluster.
-func (s *Surveyor) Take(ctx context.Context) *Cluster { return s.TakeFor(ctx, "") }
+func (s *Surveyor) Take(ctx context.Context) *Cluster { return s.TakeFor(ctx, Scope{}) }
 
-// TakeFor is like Take, but if group is not empty, it omits all other groups and spends all its read time on that one.
-func (s *Surveyor) TakeFor(ctx context.Context, group string) *Cluster {
+// Scope limits a survey, which then spends all its read time on the rest. The zero value selects everything.
+type Scope struct {
+	Group  string // the only group to list
+	Topic  string // the only topic in which to measure lags
+	NoLags bool
+}
+
+// Measures reports whether the lags in a topic are in the scope. The other lags are partial.
+func (s Scope) Measures(topic string) bool { return !s.NoLags && (s.Topic == "" || s.Topic == topic) }
+
+// TakeFor is like Take, but limited to a scope.
+func (s *Surveyor) TakeFor(ctx context.Context, scope Scope) *Cluster {
 	c := &Cluster{AtMs: s.o.Clock().UnixMilli(), Self: s.o.Mux.Self(), Image: s.o.Image(),
 		Partitions: map[kafka.TopicPartition]*Partition{}}
 	ids := s.nodes(c.Image)
@@ -48,7 +58,7 @@ func (s *Surveyor) TakeFor(ctx context.Context, group string) *Cluster {
 		asking.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, c.timeoutFor(id))
 			defer cancel()
-			q := stateRequest{Group: group}
+			q := stateRequest{Group: scope.Group}
 			if id != c.Self {
 				q.MaxBytes = maxBytes
 			}
@@ -66,7 +76,7 @@ func (s *Surveyor) TakeFor(ctx context.Context, group string) *Cluster {
 	c.markVoters()
 	c.Groups = slices.AppendSeq(slices.Grow(c.Groups, len(groups)), maps.Values(groups))
 	slices.SortFunc(c.Groups, func(a, b Group) int { return cmp.Compare(a.ID, b.ID) })
-	s.addLags(ctx, c)
+	s.addLags(ctx, c, scope)
 	s.recheckCommits(ctx, c)
 	return c
 }
@@ -154,15 +164,13 @@ func (c *Cluster) markVoters() {
 	c.Nodes = slices.DeleteFunc(c.Nodes, func(n Node) bool { return n.Broker == nil && !n.Controller && n.ID != c.Self })
 }
 
-func (s *Surveyor) addLags(ctx context.Context, c *Cluster) {
-	offsets := 0
-	for i := range c.Groups {
-		offsets += len(c.Groups[i].Offsets)
-	}
-	positions := make([]group.Position, 0, offsets)
+func (s *Surveyor) addLags(ctx context.Context, c *Cluster, scope Scope) {
+	var positions []group.Position
 	for _, g := range c.Groups {
 		for _, at := range g.Offsets {
-			positions = append(positions, at.Position)
+			if scope.Measures(at.Topic) {
+				positions = append(positions, at.Position)
+			}
 		}
 	}
 	lags := s.measure(ctx, c.Image, positions, lagTime, func(id int32) time.Duration {
@@ -172,10 +180,13 @@ func (s *Surveyor) addLags(ctx context.Context, c *Cluster) {
 		return c.timeoutFor(id)
 	})
 	for i := range c.Groups {
-		n := len(c.Groups[i].Offsets)
-		c.Groups[i].Lags, lags = lags[:n:n], lags[n:]
-		for j, at := range c.Groups[i].Offsets {
-			c.Groups[i].Lags[j] = c.adjustLag(c.Groups[i].Lags[j], at)
+		g := &c.Groups[i]
+		g.Lags = slices.Repeat([]Lag{{Partial: true}}, len(g.Offsets))
+		for j, at := range g.Offsets {
+			if scope.Measures(at.Topic) {
+				g.Lags[j] = c.adjustLag(lags[0], at)
+				lags = lags[1:]
+			}
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"tidemark/internal/base/await"
@@ -15,8 +16,8 @@ import (
 
 // Cluster provides the data for the console. Its methods also work while the node is not ready.
 type Cluster interface {
-	// Survey collects the state of all nodes. If group is not empty, all other groups are omitted.
-	Survey(ctx context.Context, group string) *survey.Cluster
+	// Survey collects the state of all nodes.
+	Survey(ctx context.Context, scope survey.Scope) *survey.Cluster
 	// Explain runs a diagnosis. It reads logs, so it may be slow.
 	Explain(ctx context.Context, q why.Question) (*why.Report, error)
 	// Configs asks a broker for the configs of a topic.
@@ -96,12 +97,20 @@ func (s *Site) visit(ctx context.Context, v *view) (*consolePage, error) {
 	if ctx.Err() != nil {
 		return nil, errors.New("too many requests are waiting; reload to try again")
 	}
-	c := &console{v, s.o.Cluster.Survey(ctx, v.values.Get("group")), s}
+	c := &console{v, s.o.Cluster.Survey(ctx, v.surveyScope()), s}
 	page, err := c.page(ctx)
 	if err == nil {
 		page.MissingNodes = c.missingNodes()
 	}
 	return page, err
+}
+
+// surveyScope omits the lags that a console page does not show, because measuring them reads the logs.
+func (v *view) surveyScope() survey.Scope {
+	scope := survey.Scope{Group: v.values.Get("group"), Topic: v.topic}
+	isGroupPage := v.topic == "" && (scope.Group != "" || v.values.Has(digestKey))
+	scope.NoLags = !isGroupPage && slices.Contains([]string{viewNodes, viewPartitions, viewConfigs}, v.values.Get("view"))
+	return scope
 }
 
 func (c *console) page(ctx context.Context) (*consolePage, error) {

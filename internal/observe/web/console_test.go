@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -26,9 +27,25 @@ type fakeCluster struct {
 	delta *metadata.Delta
 	ids   []int32
 	deep  func(context.Context) (*why.Report, error)
+
+	measured atomic.Int64 // the lags of all surveys
 }
 
-func (m *fakeCluster) Survey(context.Context, string) *survey.Cluster { return &m.Cluster }
+func (m *fakeCluster) Survey(_ context.Context, scope survey.Scope) *survey.Cluster {
+	c := m.Cluster
+	c.Groups = slices.Clone(c.Groups)
+	for i, g := range c.Groups {
+		c.Groups[i].Lags = slices.Clone(g.Lags)
+		for j, at := range g.Offsets {
+			if scope.Measures(at.Topic) {
+				m.measured.Add(1)
+			} else {
+				c.Groups[i].Lags[j] = survey.Lag{Partial: true}
+			}
+		}
+	}
+	return &c
+}
 
 func (m *fakeCluster) Explain(ctx context.Context, _ why.Question) (*why.Report, error) {
 	return m.deep(ctx)
@@ -147,6 +164,22 @@ func TestConsole(t *testing.T) {
 	}
 	s.Close()
 	visit(t, s, "", 503, "stopping")
+}
+
+func TestPagesMeasureOnlyTheLagsThatTheyShow(t *testing.T) {
+	m := newCluster(1)
+	m.addTopic("a", 2, 1000)
+	m.addTopic("b", 5, 1000)
+	m.addGroup("first", "a", 1)
+	m.addGroup("second", "b", 1)
+	s := m.site(t)
+	for query, want := range map[string]int64{"": 7, "view=topics": 7, "view=groups": 7, "topic=a&view=groups": 2,
+		"view=nodes": 0, "topic=a&view=partitions": 0, "topic=a&view=configs": 0} {
+		visit(t, s, query, 200)
+		if got := m.measured.Swap(0); got != want {
+			t.Errorf("%q measures %d lags, want %d", query, got, want)
+		}
+	}
 }
 
 func TestConsoleDuringAnOutage(t *testing.T) {

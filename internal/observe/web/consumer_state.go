@@ -30,7 +30,7 @@ func (s *Site) surveyPositions(ctx context.Context, v *view) groupPositions {
 		return groupPositions{err: err}
 	}
 	defer s.visits.Release(1)
-	c := &console{v, s.o.Cluster.Survey(ctx, ""), s}
+	c := &console{v, s.o.Cluster.Survey(ctx, survey.Scope{Topic: v.topic}), s}
 	positions := groupPositions{atMs: c.AtMs, err: c.GroupsErr(), missingNodes: c.missingNodes()}
 	for _, g := range c.groupSummaries(v.topic) {
 		for i, at := range g.Offsets {

@@ -52,7 +52,7 @@ type surveyed struct {
 	n *node
 }
 
-func (s surveyed) Survey(ctx context.Context, _ string) *survey.Cluster {
+func (s surveyed) Survey(ctx context.Context, _ survey.Scope) *survey.Cluster {
 	c := s.Cluster
 	for _, at := range s.n.positions {
 		log := s.n.logs["t"][at.Partition]
