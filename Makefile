@@ -1,6 +1,6 @@
 # "make help" lists the targets. Those for tests are in test/test.mk, and those for releases in packaging/packaging.mk.
 .DEFAULT_GOAL := help
-.PHONY: bench bench-cluster bench-hour bench-kafka bench-page build ci clean cross help lint run
+.PHONY: bench bench-cluster bench-hour bench-kafka bench-page bench-wide build ci clean cross help lint run
 
 GO        ?= go
 ARGS      ?=
@@ -95,6 +95,11 @@ page-Failover page-Speed: page-%:
 
 page-Overload:
 	$(MAKE) part-overload TESTFLAGS=-overload-page
+
+# The tables hold CPU time and memory, which the disk must not affect.
+bench-wide: export TMPDIR := /dev/shm
+bench-wide: ## time every feature on a small and a large input (ONLY=Tools or Requests; BENCHFLAGS="-alone -cases REGEXP")
+	$(MAKE) bench-kafka SIDE_BY_SIDE='^BenchmarkWide($(ONLY))'
 
 bench-hour: ## print Tidemark's latencies over an hour at 100 000 records/s (BENCHFLAGS="-length 2m")
 	$(MAKE) bench-kafka ONLY=Hour

@@ -39,9 +39,10 @@ func (k *Kafka) PlainServerArgs(config string) []string {
 	return k.plain(plainJVM, k.serverLog, "kafka.Kafka", config)
 }
 
-// PlainTool returns a command that runs a tool with the JVM options of Kafka's own scripts.
-func (k *Kafka) PlainTool(class string, args ...string) *exec.Cmd {
-	return exec.Command("java", k.plain([]string{"-Xmx256m"}, k.toolsLog, class, args...)...)
+// PlainTool returns a command that runs a tool, given as a script or a class, with the JVM options of Kafka's own
+// scripts.
+func (k *Kafka) PlainTool(name string, args ...string) *exec.Cmd {
+	return exec.Command("java", k.plain([]string{"-Xmx256m"}, k.toolsLog, mainClasses(name)[0], args...)...)
 }
 
 func (k *Kafka) plain(jvm []string, log, main string, args ...string) []string {
