@@ -45,3 +45,17 @@ func TestOpenTransactionsOfConsecutiveSegmentsNeedOneScan(t *testing.T) {
 	}
 	check(r.currentSegments()[segments/2])
 }
+
+func TestSearchForAbortsOfPlainDataEndsEarly(t *testing.T) {
+	w := newTestLog(t, smallConfig())
+	must.Succeed(t, w.open())
+	for range 20 {
+		must.Value(w.log.AppendAsLeader(newBatch(record.None, -1, -1, []row{{ts: w.nowMs}}), AppendOptions{}))
+		must.Succeed(t, w.log.Roll())
+	}
+	a := abortSearch{log: &w.log.Reader, to: 1, peek: true, plain: true}
+	must.Succeed(t, a.visitAll(w.log.currentSegments()))
+	if a.visited > nearSegments+1 {
+		t.Errorf("the search has visited %d segments", a.visited)
+	}
+}
