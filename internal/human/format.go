@@ -2,6 +2,7 @@ package human
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -22,14 +23,22 @@ func FormatBytes(n int64) string {
 
 // FormatTime formats a timestamp in zone. It returns "none" for -1, and the plain number outside the years 0 to 9999.
 func FormatTime(ms int64, zone *time.Location) string {
+	return string(AppendTime(make([]byte, 0, 32), ms, zone))
+}
+
+// AppendTime appends the result of [FormatTime].
+func AppendTime(out []byte, ms int64, zone *time.Location) []byte {
 	t := time.UnixMilli(ms).In(zone)
-	switch {
+	switch year := t.Year(); {
 	case ms == -1:
-		return "none"
-	case t.Year() < 0 || t.Year() > 9999:
-		return strconv.FormatInt(ms, 10) + " ms"
+		return append(out, "none"...)
+	case year < 0 || year > 9999:
+		return append(strconv.AppendInt(out, ms, 10), " ms"...)
 	}
-	return t.Format("2006-01-02T15:04:05.000Z07:00")
+	// Package time is several times faster with this layout than with one that has milliseconds.
+	afterSeconds, millis := len(out)+len(time.DateTime), t.Nanosecond()/1e6
+	return slices.Insert(t.AppendFormat(out, time.RFC3339), afterSeconds,
+		'.', byte('0'+millis/100), byte('0'+millis/10%10), byte('0'+millis%10))
 }
 
 // FormatDuration formats a non-negative duration in a suitable unit.

@@ -4,6 +4,7 @@
 package printable
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -71,6 +72,11 @@ func (w *Writer) Write(p []byte) (int, error) {
 		return 0, err
 	}
 	return len(p), nil
+}
+
+// IsASCIILine reports whether p has only printable ASCII. [Line] leaves such text as it is.
+func IsASCIILine(p []byte) bool {
+	return isPlain(p) && bytes.IndexByte(p, '\t') < 0 && bytes.IndexByte(p, '\n') < 0
 }
 
 // isPlain reports whether p has only printable ASCII, tabs and newlines. It tests eight bytes at once, because all the

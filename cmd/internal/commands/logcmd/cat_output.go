@@ -95,10 +95,9 @@ func (p recordPrinter) hex(out []byte, r *inspect.DecodedRecord) ([]byte, error)
 
 func (p recordPrinter) text(out []byte, r *inspect.DecodedRecord) ([]byte, error) {
 	out = strconv.AppendInt(append(out, p.prefix...), r.Offset, 10)
-	for _, text := range [...]string{human.FormatTime(r.Timestamp, p.zone), column(r.Key, r.DecodedKey),
-		column(r.Value, r.DecodedValue)} {
-		out = append(append(out, '\t'), text...)
-	}
+	out = human.AppendTime(append(out, '\t'), r.Timestamp, p.zone)
+	out = appendColumn(append(out, '\t'), r.Key, r.DecodedKey)
+	out = appendColumn(append(out, '\t'), r.Value, r.DecodedValue)
 	if p.headers {
 		out = appendHeaders(append(out, '\t'), r.Headers)
 	}
@@ -130,12 +129,15 @@ func headerText(b inspect.Text) string {
 	return text
 }
 
-// column formats a key or value as JSON if it was decoded. JSON has its own escapes, so it needs no quotes.
-func column(stored inspect.Text, d *schemas.Decoded) string {
-	if d == nil || d.Error != "" {
-		return columnText(stored)
+// appendColumn formats a key or value as JSON if it was decoded. JSON has its own escapes, so it needs no quotes.
+func appendColumn(out []byte, stored inspect.Text, d *schemas.Decoded) []byte {
+	switch {
+	case d != nil && d.Error == "":
+		return append(out, d.JSON...)
+	case stored != nil && printable.IsASCIILine(stored):
+		return append(out, stored...)
 	}
-	return string(d.JSON)
+	return append(out, columnText(stored)...)
 }
 
 func sizeText(b inspect.Text) string {

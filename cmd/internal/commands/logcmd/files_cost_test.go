@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -12,6 +13,7 @@ import (
 	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/cli/clitest"
 	"tidemark/internal/kafka"
+	"tidemark/internal/offline/inspect"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/test/harness/logtest"
 	"tidemark/test/harness/must"
@@ -95,5 +97,15 @@ func TestHugeCountsAllocateNothingInAdvance(t *testing.T) {
 				t.Errorf("%s %d: status %d\n%s", command, n, status, stderr)
 			}
 		}
+	}
+}
+
+func TestPlainTextNeedsNoAllocation(t *testing.T) {
+	p, out := recordPrinter{zone: time.FixedZone("", 3600)}, make([]byte, 0, 100)
+	r := &inspect.DecodedRecord{Record: inspect.Record{Offset: 7, Timestamp: 1_700_000_000_042, Key: []byte("key"),
+		Value: []byte("a plain value")}}
+	allocations := testing.AllocsPerRun(10, func() { out, _ = p.text(out[:0], r) })
+	if want := "7\t2023-11-14T23:13:20.042+01:00\tkey\ta plain value\n"; string(out) != want || allocations > 0 {
+		t.Errorf("%q with %v allocations", out, allocations)
 	}
 }
