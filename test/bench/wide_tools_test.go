@@ -190,8 +190,8 @@ var placeholder = regexp.MustCompile(`\$([A-Z]+|\*\.[a-z]+)`)
 func (in *toolInput) expand(line string) (words []string) {
 	line = placeholder.ReplaceAllStringFunc(line, in.prepare)
 	for word := range strings.FieldsSeq(line) {
-		if matches, _ := filepath.Glob(word); strings.HasSuffix(word, "*") {
-			words = append(words, matches...)
+		if strings.HasSuffix(word, "*") {
+			words = append(words, in.glob("", word)...)
 		} else {
 			words = append(words, word)
 		}

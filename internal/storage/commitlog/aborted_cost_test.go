@@ -33,7 +33,7 @@ func TestOpenTransactionsOfConsecutiveSegmentsNeedOneScan(t *testing.T) {
 	r := must.Value(OpenReader(Options{FS: faultfs.Wrap(w.fs, faultfs.Func(count)), Dir: testDir, Config: w.cfg}))
 	defer r.Close()
 	check := func(s *segment.Segment) {
-		if open := must.Value(r.openTxnsBefore(s)); int64(len(open)) != s.BaseOffset() {
+		if open := must.Value(r.env.OpenTxns(s)); int64(len(open)) != s.BaseOffset() {
 			t.Errorf("%d transactions are open before offset %d", len(open), s.BaseOffset())
 		}
 	}

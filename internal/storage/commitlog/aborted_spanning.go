@@ -55,7 +55,8 @@ func (c *SpanningAborts) startAt(v *logView, base int64) {
 func (c *SpanningAborts) extend(a *abortSearch, v *logView) error {
 	for i := v.floor(c.to); c.settled < a.to && i < len(v.segments)-1; i++ {
 		s := v.segments[i]
-		if s.LoadMetadata(); a.endedBefore(s) {
+		s.LoadMetadata()
+		if a.endedBefore(s) {
 			return nil
 		}
 		one := abortSearch{log: a.log, from: s.BaseOffset(), to: s.BaseOffset(), peek: a.peek}

@@ -35,8 +35,6 @@ type Reader struct {
 	remote remoteCache
 	seals  *verification.Store // has its own lock
 
-	lastTxnScan atomic.Pointer[openTxnScan] // see openTxnsBefore
-
 	// truncateMu is held while a truncation changes files. A reader takes it only after an error; see outdated. It is
 	// separate from Log.renameMu, so that such a reader does not wait for the syncs of retention or of a commit.
 	truncateMu locks.Mutex
@@ -57,7 +55,7 @@ func (r *Reader) init(o Options) {
 	r.env = &segment.Env{
 		Files: o.Files, Pages: o.Pages, Logger: o.Logger, Clock: o.Clock, Metrics: &o.Metrics.Segment,
 		MaxDecompressedBytes: o.MaxDecompressedBytes, Memory: o.Memory, TimeStepsMinBytes: o.TimeStepsMinBytes,
-		Aborted: r.abortedIn, OpenTxns: r.openTxnsBefore, Seal: r.storedSeal, Offline: r.offline,
+		Aborted: r.abortedIn, OpenTxns: (&openTxnFinder{log: r}).before, Seal: r.storedSeal, Offline: r.offline,
 		EagerSummaries: !r.offline, BatchMemory: o.BatchMemory,
 	}
 	r.env.SetDir(o.Dir)

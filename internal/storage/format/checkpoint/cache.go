@@ -4,15 +4,15 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"sync"
 
+	"tidemark/internal/base/locks"
 	"tidemark/vfs"
 )
 
 // Cache keeps offset checkpoints for a tool that needs them for one partition after another. It reads a file again once
 // that has changed, because a broker may be running. The zero value is ready to use, and a nil Cache keeps nothing.
 type Cache struct {
-	mu    sync.Mutex
+	mu    locks.Mutex
 	files map[string]cachedOffsets
 }
 
