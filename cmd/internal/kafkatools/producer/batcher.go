@@ -7,7 +7,6 @@ import (
 	"net"
 	"os"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,7 +22,7 @@ import (
 // records while it is sending, so that the caller can send the failed ones again in their order.
 type batcher struct {
 	client      *kgo.Client
-	limit       atomic.Int32  // bytes in a batch
+	limit       int32         // bytes in a batch
 	partitioned chan struct{} // signals that a record has a partition, or has failed
 	progress    chan struct{} // signals that a batch was acknowledged
 	records     []kgo.Record  // reused by each call of produce
@@ -40,26 +39,18 @@ type connectionTrouble struct {
 }
 
 func newBatcher(open func(...kgo.Opt) (*kgo.Client, error), limit int32, acks int16) (_ *batcher, err error) {
-	b := &batcher{partitioned: make(chan struct{}, 1), progress: make(chan struct{}, 1)}
-	b.limit.Store(limit)
+	b := &batcher{limit: limit, partitioned: make(chan struct{}, 1), progress: make(chan struct{}, 1)}
 	hooks := []kgo.Hook{b}
 	if acks == 0 {
 		hooks = append(hooks, refreshOnDisconnect{b})
 	}
 	// closeWhenStalled replaces the library's delivery timeout, which does not end a request that is in flight.
-	b.client, err = open(kgo.ProducerBatchMaxBytesFn(func(string) int32 { return b.limit.Load() }), kgo.ManualFlushing(),
-		kgo.RecordDeliveryTimeout(0), kgo.WithHooks(hooks...))
+	b.client, err = open(kgo.ProducerBatchMaxBytes(limit), kgo.ManualFlushing(), kgo.RecordDeliveryTimeout(0),
+		kgo.WithHooks(hooks...))
 	if err != nil {
 		return nil, err
 	}
 	return b, nil
-}
-
-// setLimit changes the batch limit, and keeps the connections. It is not for an idempotent producer, because the
-// library also forgets the topic's sequence numbers.
-func (b *batcher) setLimit(topic string, limit int32) {
-	b.limit.Store(limit)
-	b.client.PurgeTopicsFromProducing(topic)
 }
 
 // refreshOnDisconnect is for acks=0, where a broker reports outdated metadata only by closing the connection.

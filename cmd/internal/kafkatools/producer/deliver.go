@@ -70,18 +70,14 @@ func (s *sender) batcherFor(records []timedRecord) (_ *batcher, err error) {
 	for _, r := range records {
 		largest = max(largest, r.maxSize())
 	}
+	if s.conf.Acks == 0 { // a second connection could overtake the first, so pendingLimit bounds the batches instead
+		largest = int(s.maxRequestBytes)
+	}
 	limit := s.conf.BatchLimit(largest)
-	switch b := s.batcher; {
-	case b == nil || b.isClosed():
-	case s.conf.Acks == 0:
-		// No response would tell that a batch is too large, and a second connection could overtake the first.
-		if limit > b.limit.Load() || len(records) > 1 && limit < b.limit.Load() {
-			b.setLimit(s.topic, limit)
+	if b := s.batcher; b != nil && !b.isClosed() {
+		if limit <= b.limit {
+			return b, nil
 		}
-		return b, nil
-	case limit <= b.limit.Load():
-		return b, nil
-	default:
 		b.client.Close()
 	}
 	s.batcher, err = newBatcher(s.open, limit, s.conf.Acks)
@@ -94,7 +90,7 @@ func (s *sender) needsNewBatcher(r result) bool {
 	if r.err == nil {
 		return false
 	}
-	return errors.Is(r.err, kerr.UnknownTopicID) || isTooLarge(r.err) && s.batcher.limit.Load() > s.conf.BatchLimit(0)
+	return errors.Is(r.err, kerr.UnknownTopicID) || isTooLarge(r.err) && s.batcher.limit > s.conf.BatchLimit(0)
 }
 
 type failedRecord struct {

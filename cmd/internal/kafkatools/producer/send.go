@@ -101,7 +101,8 @@ func newSender(env *cli.Env, conf *clientconf.Producer, client *kgo.Client, topi
 		deliveryTimeout: conf.Millis("delivery.timeout.ms"), transactional: conf.Has("transactional.id"),
 	}
 	s.pendingLimit = min(s.memory, max(maxPendingBytes, s.batchSize))
-	if s.batchSize < clientconf.SmallestBatch { // the library cannot keep to this size
+	// The library cannot keep to a tiny size. With acks=0, no response would say that a batch is too large.
+	if s.batchSize < clientconf.SmallestBatch || conf.Acks == 0 {
 		s.pendingLimit = min(s.memory, s.batchSize)
 	}
 	return s
@@ -216,10 +217,6 @@ func (s *sender) add(ctx context.Context, r timedRecord) error {
 			"a call to initTransactions", s.topic, partition)
 	}
 	if s.sync {
-		return s.deliver(ctx, []timedRecord{r})
-	}
-	if s.conf.Acks == 0 && int64(r.maxSize()) > s.batchSize { // if it is too large, no other record may be lost with it
-		s.flush(ctx)
 		return s.deliver(ctx, []timedRecord{r})
 	}
 	size := r.maxSizeInBatch()
