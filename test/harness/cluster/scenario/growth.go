@@ -98,6 +98,9 @@ func GrowSingleNode(t *testing.T, o cluster.Options) {
 	first.Stop(t)
 	c.Controllers[0] = controller
 	controller.Start(t, open...)
+	// A broker repeats a request that it has forwarded just as it learns of the new controller. The repetition of an
+	// unregistration fails, so both brokers first have to apply a change of that controller.
+	c.CreateTopic(t, "after-restart", nil, []int32{2, 3}, []int32{3, 2})
 	c.MustTidemark(t, "kafka-cluster", "unregister", "--bootstrap-server", c.Broker(3).Addr, "--id", "1")
 	c.Broker(2).Kill(t)
 	c.Broker(2).Start(t)
