@@ -120,6 +120,28 @@ func TestHighWatermarkProvesTheEndOfASyncedLogAfterACrash(t *testing.T) {
 	}
 }
 
+// Truncating such a batch would keep it from being repaired in place, and a crash during that recovery would let the
+// log reuse its offsets.
+func TestCorruptLastBatchBelowTheHighWatermarkOfASyncedLogStays(t *testing.T) {
+	r := stoppedSole(t, false, CleanupDelete)
+	r.clean, r.point, r.cfg.FlushMessages = false, 8, 1
+	corruptBatch(t, r.testLog, 12, 14, inRecord)
+	r.mem.SyncAll()
+	size := r.logSize(12)
+	interrupted := r.crashesDuring(func() { r.opened() })
+	for i, after := range interrupted {
+		after.opened()
+		if end, unreadable := after.log.EndOffset(), after.unreadableOffsets(); end != 15 || unreadable != "14-14" {
+			t.Fatalf("after crash %d, the log ends at %d, and reads fail at %q", i, end, unreadable)
+		}
+		must.Succeed(t, after.close())
+	}
+	if len(interrupted) == 0 || r.logSize(12) != size || r.log.HasHoles() {
+		t.Errorf("%d crashes; %d of %d bytes are left, with the holes %v", len(interrupted), r.logSize(12), size,
+			r.log.Holes())
+	}
+}
+
 // Kafka writes no verification records, so only the indexes show that the segment existed.
 func TestIndexesProveThatASegmentOfTheOnlyReplicaIsMissing(t *testing.T) {
 	r := stoppedSole(t, false, CleanupDelete)

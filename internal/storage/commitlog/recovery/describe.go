@@ -85,7 +85,7 @@ func (d *description) describeEnd() {
 		d.add("stop read_committed consumers at the start of any transaction that is open at those offsets")
 	}
 	if p.Truncation != nil {
-		d.add("move %s to cut-* files, because the write at offset %d did not reach the disk", offsets(end, p.End), end)
+		d.add("move %s to cut-* files, because the write at offset %d may be incomplete", offsets(end, p.End), end)
 	} else if p.LostEnd != nil && !p.LostEnd.IsHole {
 		d.add("skip %s, which are missing at the end of the log", offsets(p.LostEnd.From, p.End))
 	}

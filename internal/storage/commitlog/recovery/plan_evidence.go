@@ -19,8 +19,17 @@ func (p *planner) syncedEnd() int64 {
 	return max(synced, p.HighWatermark, p.Segments[p.floor(p.plan.End-1)].Base)
 }
 
-// knownEnd returns an offset that a log without other replicas has reached, or 0. After a crash only the recovery point
-// counts, because later records may never have reached the disk.
+// checkpointedEnd returns the offset up to which the checkpoints show that the log was synced. That is the recovery
+// point. An only replica that has synced each append also counts the high watermark, which is checkpointed more often.
+func (l *Log) checkpointedEnd() int64 {
+	if l.FindHoles && l.AppendsSynced && !l.Clean {
+		return max(l.RecoveryPoint, l.HighWatermark)
+	}
+	return l.RecoveryPoint
+}
+
+// knownEnd returns an offset that a log without other replicas has reached, or 0. After a crash only the checkpoints
+// count, because later records may never have reached the disk.
 func (s *Survey) knownEnd() int64 {
 	switch {
 	case s.Kind == Replica || s.Kind == MetadataLog:
@@ -30,7 +39,7 @@ func (s *Survey) knownEnd() int64 {
 	case s.Clean:
 		return s.RecordedEnd
 	}
-	return s.RecoveryPoint
+	return s.checkpointedEnd()
 }
 
 // reached returns the offset up to which the last segment is known to have had records that cannot be fetched again.

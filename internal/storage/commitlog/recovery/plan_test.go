@@ -42,7 +42,7 @@ func drawn(picture string, log Log) *Survey {
 		s.Segments = append(s.Segments, found)
 		s.Known.Segments = append(s.Known.Segments, found.Base)
 	}
-	s.Known.Clean, s.Known.RecoveryPoint, s.Known.HighWatermark = log.Clean, log.RecoveryPoint, log.HighWatermark
+	s.Known.Clean, s.Known.RecoveryPoint, s.Known.HighWatermark = log.Clean, log.checkpointedEnd(), log.HighWatermark
 	return s
 }
 
@@ -94,52 +94,68 @@ func crashed(kind Kind, recoveryPoint int64) Log {
 	return Log{Kind: kind, LastRun: LastRun{RecoveryPoint: recoveryPoint, HighWatermark: recoveryPoint}}
 }
 
+func crashedWithSyncedAppends(kind Kind, highWatermark int64) Log {
+	return Log{Kind: kind, LastRun: LastRun{RecoveryPoint: 1, HighWatermark: highWatermark, AppendsSynced: true}}
+}
+
 func stopped(kind Kind, end int64) Log {
 	return Log{Kind: kind, LastRun: LastRun{Clean: true, RecoveryPoint: end, HighWatermark: end}}
 }
 
 // The rows are those of "What is truncated and what is kept" in doc/guides/durability.md. Each log had the offsets 0 to
-// 5. At the crash, its recovery point and its high watermark were those given.
+// 5. The logs are described as a broker describes them, which looks for the holes of an only replica.
 func TestWhatIsTruncatedAndWhatIsKept(t *testing.T) {
-	for _, c := range []struct {
-		problem, log                         string
-		recoveryPoint                        int64
-		afterCrash, afterShutdown, asReplica string // the last one after a crash
-	}{
-		{"none", "...|...", 2,
-			"ends at 6", "ends at 6", "ends at 6"},
-		{"a torn write, in any segment", "..t|...", 1,
-			"ends at 2, cut file", "ends at 6, corrupt offset 2", "ends at 2, cut file"},
-		{"any other bad batch followed by valid ones", "...|x..", 1,
-			"ends at 6, corrupt offset 3", "ends at 6, corrupt offset 3", "ends at 3, cut file"},
-		{"the same, below the recovery point", "...|t..", 5,
-			"ends at 6, corrupt offset 3", "ends at 6, corrupt offset 3", "ends at 6, corrupt offset 3"},
-		{"bad batches at the end, below the recovery point", "...|.xx", 6,
-			"ends at 6, corrupt offsets 4 to 5", "ends at 6, corrupt offsets 4 to 5", "ends at 4, cut file"},
-		{"bad batches at the end, above the recovery point", "...|.xx", 4,
-			"ends at 4, cut file", "ends at 6, corrupt offsets 4 to 5", "ends at 4, cut file"},
-		{"records missing at the end", "...|.", 4,
-			"ends at 4", "ends at 6, skips offsets 4 to 5", "ends at 4"},
-		{"records missing before the next segment", "..__|..", 1,
-			"ends at 2, cut file", "ends at 6", "ends at 2, cut file"},
-		{"bytes that were never a batch", "...|...j", 2,
-			"ends at 6, cut file", "ends at 6, cut file", "ends at 6, cut file"},
-		{"preallocated space", "...0|...0", 2,
-			"ends at 6", "ends at 6", "ends at 6"},
+	for _, c := range []struct{ problem, log, unsynced, synced, unsyncedReplica, syncedReplica string }{
+		{"none", "...|...",
+			"ends at 6", "ends at 6",
+			"ends at 6", "ends at 6"},
+		{"a torn write", "...|.t.",
+			"ends at 4, cut file", "ends at 6, corrupt offset 4",
+			"ends at 4, cut file", "ends at 6, corrupt offset 4"},
+		{"any other bad batch followed by valid ones", "...|x..",
+			"ends at 6, corrupt offset 3", "ends at 6, corrupt offset 3",
+			"ends at 3, cut file", "ends at 6, corrupt offset 3"},
+		{"bad batches at the end", "...|.xx",
+			"ends at 4, cut file", "ends at 6, corrupt offsets 4 to 5",
+			"ends at 4, cut file", "ends at 4, cut file"},
+		{"records missing at the end", "...|.",
+			"ends at 4", "ends at 6, missing offsets 4 to 5",
+			"ends at 4", "ends at 4"},
+		{"records missing before the next segment", "..__|..",
+			"ends at 2, cut file", "ends at 6",
+			"ends at 2, cut file", "ends at 6"},
+		{"bytes that were never a batch", "...|...j",
+			"ends at 6, cut file", "ends at 6, cut file",
+			"ends at 6, cut file", "ends at 6, cut file"},
+		{"preallocated space", "...0|...0",
+			"ends at 6", "ends at 6",
+			"ends at 6", "ends at 6"},
 	} {
-		for _, column := range []struct {
-			name string
-			log  Log
-			want string
-		}{
-			{"a single node after a crash", crashed(Standalone, c.recoveryPoint), c.afterCrash},
-			{"the only replica after a crash", crashed(OnlyReplica, c.recoveryPoint), c.afterCrash},
-			{"a single node after a clean shutdown", stopped(Standalone, 6), c.afterShutdown},
-			{"a replica after a crash", crashed(Replica, c.recoveryPoint), c.asReplica},
-		} {
-			if got := outcome(t, drawn(c.log, column.log)); got != column.want {
-				t.Errorf("%s, in %s: the log %s, want: %s", c.problem, column.name, got, column.want)
+		check := func(when string, log Log, want string) {
+			log.FindHoles = log.Kind != Replica
+			if got := outcome(t, drawn(c.log, log)); got != want {
+				t.Errorf("%s, %s (kind %d): the log %s, want: %s", c.problem, when, log.Kind, got, want)
 			}
+		}
+		for _, kind := range []Kind{Standalone, OnlyReplica} {
+			check("above the recovery point", crashed(kind, 1), c.unsynced)
+			check("below the recovery point", crashed(kind, 6), c.synced)
+			check("below the high watermark of synced appends", crashedWithSyncedAppends(kind, 6), c.synced)
+			check("after a clean shutdown", stopped(kind, 6), c.synced)
+		}
+		check("above the recovery point", crashed(Replica, 1), c.unsyncedReplica)
+		check("below the recovery point", crashed(Replica, 6), c.syncedReplica)
+	}
+}
+
+func TestAReplicaKeepsItsBadBatchesAfterACleanShutdown(t *testing.T) {
+	for log, want := range map[string]string{
+		"...|.t.": "ends at 6, corrupt offset 4",
+		"...|.xx": "ends at 6, corrupt offsets 4 to 5",
+		"...|.":   "ends at 4",
+	} {
+		if got := outcome(t, drawn(log, stopped(Replica, 6))); got != want {
+			t.Errorf("%s: the log %s, want: %s", log, got, want)
 		}
 	}
 }
@@ -183,11 +199,14 @@ func TestEvidenceAgainstALossInTheCrash(t *testing.T) {
 	}
 }
 
-func TestALostEndIsAHoleOnlyWithAProof(t *testing.T) {
-	for _, log := range []Log{stopped(Standalone, 6), crashed(OnlyReplica, 6)} {
-		log.FindHoles = true
-		if got := outcome(t, drawn("...|.", log)); got != "ends at 6, missing offsets 4 to 5" {
-			t.Errorf("%+v: the log %s", log, got)
+// A tool opens logs in this way, and so does a broker for a partition that is not assigned to it.
+func TestALostEndIsNoHoleWithoutFindHoles(t *testing.T) {
+	for want, log := range map[string]Log{
+		"ends at 6, skips offsets 4 to 5": stopped(Standalone, 6),
+		"ends at 4":                       crashed(OnlyReplica, 6),
+	} {
+		if got := outcome(t, drawn("...|.", log)); got != want {
+			t.Errorf("%+v: the log %s, want: %s", log, got, want)
 		}
 	}
 }
@@ -214,7 +233,7 @@ func TestDescribe(t *testing.T) {
 		{drawn("x..|.t.j", crashed(Standalone, 1)), func(*Survey) {}, []string{
 			"keep offset 0 in " + first + " as corrupt; consumers stop there",
 			"move the last 100 B of " + second + ", which hold no valid batch, to a cut-* file", transactions,
-			"move offsets 4 to 5 to cut-* files, because the write at offset 4 did not reach the disk",
+			"move offsets 4 to 5 to cut-* files, because the write at offset 4 may be incomplete",
 			"continue the log at offset 4"}},
 		{drawn("___|...", stopped(Replica, 6)), func(s *Survey) { s.Segments[0].Missing, s.Lost = true, []int64{0} },
 			[]string{"create " + first + " as an empty file, because it is missing",

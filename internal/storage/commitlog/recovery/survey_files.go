@@ -96,16 +96,13 @@ func union(sorted, more []int64) []int64 {
 func (r *Recovery) collectEvidence() {
 	s := &r.survey
 	s.Known = dataloss.Log{
-		Clean: s.Clean, RecoveryPoint: s.RecoveryPoint, HighWatermark: s.HighWatermark, StartOffset: s.StartOffset,
+		Clean: s.Clean, RecoveryPoint: s.checkpointedEnd(), HighWatermark: s.HighWatermark, StartOffset: s.StartOffset,
 		FirstDirty: s.FirstDirty, FirstAtShutdown: s.FirstAtShutdown, Tiered: s.MayHaveBeenTiered,
 		Segments: r.found.Logs, Snapshots: r.found.Snapshots, Others: r.found.Others, Epochs: r.epochs.Entries(),
 	}
 	s.RecordedEnd = s.Known.End().Offset
 	if !r.found.Has(checkpoint.LeaderEpochFile) {
 		s.Known.Epochs = nil // they were derived from the remaining batches
-	}
-	if s.FindHoles && s.AppendsSynced && !s.Clean { // the high watermark is checkpointed more often
-		s.Known.RecoveryPoint = max(s.RecoveryPoint, s.HighWatermark)
 	}
 	s.Orphans = r.found.Orphans()
 	s.OrphanFiles = r.found.OrphanFiles()
