@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/kafka"
-	"tidemark/record"
 )
 
 const (
@@ -89,7 +88,7 @@ func (s *groupStore) load(ctx context.Context) (map[int32]checkpoint, error) {
 }
 
 func (s *groupStore) save(ctx context.Context, changed map[int32]checkpoint) error {
-	var list []kadm.Offset
+	var list []kmsg.OffsetCommitRequestTopicPartition
 	for partition, c := range changed {
 		offset := c.TargetOffset
 		if s.omitsOffsets {
@@ -99,10 +98,10 @@ func (s *groupStore) save(ctx context.Context, changed map[int32]checkpoint) err
 		if err != nil {
 			return err
 		}
-		list = append(list, kadm.Offset{Partition: partition, At: offset, Metadata: string(metadata)})
+		list = append(list, committedOffset(partition, offset, string(metadata)))
 	}
 	for part := range slices.Chunk(list, checkpointsPerCommit) {
-		if err := s.commit(ctx, part...); err != nil {
+		if err := s.commit(ctx, part); err != nil {
 			return err
 		}
 	}
@@ -118,20 +117,36 @@ func (s *groupStore) clear(ctx context.Context) error {
 	if err == nil {
 		return nil
 	}
-	var blank []kadm.Offset
+	var blank []kmsg.OffsetCommitRequestTopicPartition
 	for partition := range int32(len(s.target.partitions)) {
-		blank = append(blank, kadm.Offset{Partition: partition, At: -1})
+		blank = append(blank, committedOffset(partition, -1, ""))
 	}
-	return s.commit(ctx, blank...)
+	return s.commit(ctx, blank)
 }
 
-func (s *groupStore) commit(ctx context.Context, list ...kadm.Offset) error {
-	var offsets kadm.Offsets
-	for _, o := range list {
-		o.Topic, o.LeaderEpoch = s.target.name, record.NoLeaderEpoch
-		offsets.Add(o)
-	}
-	err := s.target.retry(ctx, func() error { return s.target.calls().CommitAllOffsets(ctx, s.group, offsets) })
+func committedOffset(partition int32, offset int64, metadata string) kmsg.OffsetCommitRequestTopicPartition {
+	p := kmsg.NewOffsetCommitRequestTopicPartition()
+	p.Partition, p.Offset, p.Metadata = partition, offset, &metadata
+	return p
+}
+
+// commit does not use kadm, which would download the metadata of all partitions each time, to learn the topic id.
+func (s *groupStore) commit(ctx context.Context, partitions []kmsg.OffsetCommitRequestTopicPartition) error {
+	request := kmsg.NewPtrOffsetCommitRequest()
+	request.Group = s.group
+	request.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: s.target.name, TopicID: s.target.id, Partitions: partitions}}
+	err := s.target.retry(ctx, func() error {
+		response, err := request.RequestWith(ctx, s.target.admin.Client())
+		if err != nil {
+			return err
+		}
+		for _, t := range response.Topics {
+			for _, p := range t.Partitions {
+				err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+			}
+		}
+		return err
+	})
 	if err != nil {
 		return fmt.Errorf("commit an offset of group %s: %w", s.group, err)
 	}

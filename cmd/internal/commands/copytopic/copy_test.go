@@ -187,6 +187,27 @@ func TestTransientFailuresAreRetried(t *testing.T) {
 	f.fails("", "already has records", "duplicates")
 }
 
+// Each response lists all partitions, so a request for each checkpoint would make a copy quadratic.
+func TestMetadataIsNotRequestedForEachPartition(t *testing.T) {
+	const partitions = 200
+	f := newFixture(t, nil)
+	must.Value(f.admin.UpdatePartitions(t.Context(), partitions, "in", "out"))
+	var records []*kgo.Record
+	for p := range int32(partitions) {
+		records = append(records, &kgo.Record{Partition: p, Value: []byte("v")})
+	}
+	f.produce(f.client(), records...)
+	var requests atomic.Int64
+	f.Inject(kmsg.Metadata, tidemarktest.Fault{Drop: true, Match: func(*tidemarktest.Request) bool {
+		requests.Add(1)
+		return false
+	}})
+	f.succeeds("", "out-199: records copied: 1")
+	if n := requests.Load(); n > 30 {
+		t.Errorf("%d Metadata requests for %d partitions", n, partitions)
+	}
+}
+
 func TestEmptyFetchesFailTheCopy(t *testing.T) {
 	f := newFixture(t, nil)
 	f.fill()
