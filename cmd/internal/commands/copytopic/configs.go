@@ -40,13 +40,19 @@ func (t *topic) describeConfigs(ctx context.Context) (configs targetconfig.Confi
 	return configs, applied && err == nil, err
 }
 
-// maxBatchBytes returns max.message.bytes, or Kafka's default if that is unknown. A batch that turns out to be too
-// large is split.
+// maxBatchBytes returns the size of the largest batch that a topic accepts, or Kafka's default if that is unknown. A
+// batch that turns out to be too large is split.
 func maxBatchBytes(configs targetconfig.Configs) int {
-	if n := configs.Number("max.message.bytes"); n >= 0 {
-		return int(n)
+	limit := configs.Number("max.message.bytes")
+	if limit < 0 {
+		limit = 1<<20 + 12
 	}
-	return 1<<20 + 12
+	for _, key := range []string{"segment.bytes", "internal.segment.bytes"} {
+		if configs.Below(key, limit) {
+			limit = configs.Number(key)
+		}
+	}
+	return int(limit)
 }
 
 // checkConfigs refuses a target that would delete, alter or reject the records. The topic is not this command's own, so

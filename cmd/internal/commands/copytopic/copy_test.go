@@ -208,6 +208,22 @@ func TestMetadataIsNotRequestedForEachPartition(t *testing.T) {
 	}
 }
 
+// A rejected batch would be split, but only after several more requests on new connections.
+func TestBatchesFitIntoTheSegmentsOfTheTarget(t *testing.T) {
+	f := newFixture(t, map[string]string{"internal.segment.bytes": "400"})
+	values := f.fill()
+	f.Inject(kmsg.Produce, tidemarktest.Fault{Drop: true, Match: func(r *tidemarktest.Request) bool {
+		for _, p := range r.Body.(*kmsg.ProduceRequest).Topics[0].Partitions {
+			if len(p.Records) > 400 {
+				t.Errorf("a batch has %d bytes", len(p.Records))
+			}
+		}
+		return false
+	}})
+	f.succeeds("")
+	f.expectTarget(values...)
+}
+
 func TestEmptyFetchesFailTheCopy(t *testing.T) {
 	f := newFixture(t, nil)
 	f.fill()
