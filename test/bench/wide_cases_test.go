@@ -79,7 +79,8 @@ var toolCases = []toolCase{
 	{command: "why $DIR"},
 	{command: "kafka-dump-log --print-data-log --files $*.log", shapes: "transactions|" + manyRecords, peer: sameTool},
 	{command: "kafka-dump-log --files $*.index", shapes: "transactions|one-record", peer: sameTool},
-	{command: "kafka-dump-log --files $*.timeindex", shapes: "transactions|one-record", peer: sameTool},
+	{command: "kafka-dump-log --files $*.timeindex", shapes: "transactions", peer: sameTool},
+	{command: "kafka-dump-log --files $*.timeindex", shapes: "one-record"}, // Kafka's tool would need many minutes
 	{command: "Open"},
 	{command: "Log.Read"},
 	{command: "Log.Find"},

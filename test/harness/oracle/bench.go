@@ -42,7 +42,7 @@ func (k *Kafka) PlainServerArgs(config string) []string {
 // PlainTool returns a command that runs a tool, given as a script or a class, with the JVM options of Kafka's own
 // scripts.
 func (k *Kafka) PlainTool(name string, args ...string) *exec.Cmd {
-	return exec.Command("java", k.plain([]string{"-Xmx256m"}, k.toolsLog, mainClasses(name)[0], args...)...)
+	return exec.Command("java", k.plain([]string{"-Xmx256m"}, k.toolsLog, k.mainClass(name), args...)...)
 }
 
 func (k *Kafka) plain(jvm []string, log, main string, args ...string) []string {

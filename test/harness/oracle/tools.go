@@ -1,12 +1,15 @@
 package oracle
 
 import (
+	"archive/zip"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -66,6 +69,28 @@ func mainClasses(name string) []string {
 	return []string{class, "kafka.admin." + short, "kafka.tools." + short}
 }
 
+// mainClass returns the one of [mainClasses] that this version has, or else the newest.
+func (k *Kafka) mainClass(name string) string {
+	candidates := mainClasses(name)
+	jars, _ := filepath.Glob(filepath.Join(k.libs, "kafka*.jar"))
+	for _, class := range candidates {
+		if slices.ContainsFunc(jars, func(jar string) bool { return hasClass(jar, class) }) {
+			return class
+		}
+	}
+	return candidates[0]
+}
+
+func hasClass(jar, class string) bool {
+	archive, err := zip.OpenReader(jar)
+	if err != nil {
+		return false
+	}
+	defer archive.Close()
+	file := strings.ReplaceAll(class, ".", "/") + ".class"
+	return slices.ContainsFunc(archive.File, func(f *zip.File) bool { return f.Name == file })
+}
+
 // Tool runs one of Kafka's command lines by its script's name ("kafka-topics") or by a class name, in the JVM that
 // all calls share: a call costs tens of milliseconds instead of two seconds.
 func (k *Kafka) Tool(t testing.TB, name string, args ...string) proc.Result {
@@ -104,20 +129,16 @@ func (k *Kafka) MustTool(t testing.TB, name string, args ...string) string {
 // OwnProcess runs a tool in a JVM of its own: for measuring it, and for tools that must see a signal.
 func (k *Kafka) OwnProcess(t testing.TB, name string, args ...string) proc.Result {
 	t.Helper()
-	var result proc.Result
-	for _, main := range mainClasses(name) { // the JVM itself says when it does not know a name
-		result = proc.Run(t, "", "java", k.java(k.toolsLog, []string{"-Xmx256m"}, main, args...)...)
-		if !strings.Contains(result.Stderr, "Could not find or load main class") {
-			return result
-		}
+	result := proc.Run(t, "", "java", k.JavaArgs(name, args...)...)
+	if strings.Contains(result.Stderr, "Could not find or load main class") {
+		t.Fatalf("%s %q: %+v", name, args, result)
 	}
-	t.Fatalf("%s %q: %+v", name, args, result)
 	return result
 }
 
-// JavaArgs returns the arguments with which java runs a tool of Kafka [Version], for a test that starts it itself.
+// JavaArgs returns the arguments with which java runs a tool, for a test that starts it itself.
 func (k *Kafka) JavaArgs(name string, args ...string) []string {
-	return k.java(k.toolsLog, []string{"-Xmx256m"}, classes[name], args...)
+	return k.java(k.toolsLog, []string{"-Xmx256m"}, k.mainClass(name), args...)
 }
 
 // runner is the JVM that runs tools.
