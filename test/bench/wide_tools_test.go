@@ -384,7 +384,7 @@ func runUnderTime(output string, args []string) (u usage, err error) {
 	// The exit status of why is 1 if it has a finding, such as a lagging group.
 	if err := cmd.Run(); err != nil && (args[1] != "why" || cmd.ProcessState.ExitCode() != 1) {
 		text, _ := os.ReadFile(output)
-		return u, fmt.Errorf("%w\n%s", err, proc.Tail(cmp.Or(stderr.String(), string(text)), 1000))
+		return u, fmt.Errorf("%w\n%s", err, proc.Tail(cmp.Or(stderr.String(), string(text)), 20))
 	}
 	after, errAfter := readCounters(os.Getpid())
 	text, errPeak := os.ReadFile(output + ".peak")
