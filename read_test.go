@@ -31,3 +31,22 @@ func TestReadOfOneRecordReadsLittle(t *testing.T) {
 		t.Errorf("a full scan has %d records", n)
 	}
 }
+
+func TestFindAllocatesNothingForTheRecordsThatItSkips(t *testing.T) {
+	const batches = 2000
+	s := open(t, "/logs", Options{FS: vfs.NewMem()})
+	defer closeStore(t, s)
+	l := create(t, s, "t")
+	for range batches {
+		must.Value(l.Append(Record{Key: []byte("other")}))
+	}
+	allocations := testing.AllocsPerRun(3, func() {
+		for r, err := range l.Find(t.Context(), Query{Key: []byte("wanted")}) {
+			t.Errorf("found offset %d, %v", r.Offset, err)
+		}
+	})
+	// The race detector makes a pool drop a quarter of its items.
+	if allocations > batches/2 {
+		t.Errorf("%v allocations for %d batches", allocations, batches)
+	}
+}

@@ -141,21 +141,24 @@ func (b *Batch) corruption(reason string) error {
 // Records verifies the batch and yields those of its records that lie in the span; see [batchlog.Records]. The
 // loop holds memory of [Options.BatchMemory], so it must not decode another large batch.
 func (b *Batch) Records(o record.IterOptions) iter.Seq2[*record.Record, error] {
-	return func(yield func(*record.Record, error) bool) {
-		defer b.scanner.Reserve(b.memory)()
-		data, err := b.scanner.Batch()
-		if err == nil {
-			err = b.Verify()
-		}
-		if err != nil {
-			yield(nil, err)
+	// A function this small is inlined, so the caller's loop allocates nothing.
+	return func(yield func(*record.Record, error) bool) { b.yieldRecords(o, yield) }
+}
+
+func (b *Batch) yieldRecords(o record.IterOptions, yield func(*record.Record, error) bool) {
+	defer b.scanner.Reserve(b.memory)()
+	data, err := b.scanner.Batch()
+	if err == nil {
+		err = b.Verify()
+	}
+	if err != nil {
+		yield(nil, err)
+		return
+	}
+	for r, err := range batchlog.Records(data, o) {
+		inSpan := err == nil && b.span.From <= r.Offset && r.Offset < b.span.To
+		if (inSpan || err != nil) && !yield(r, err) {
 			return
-		}
-		for r, err := range batchlog.Records(data, o) {
-			inSpan := err == nil && b.span.From <= r.Offset && r.Offset < b.span.To
-			if (inSpan || err != nil) && !yield(r, err) {
-				return
-			}
 		}
 	}
 }

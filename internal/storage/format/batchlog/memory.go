@@ -35,17 +35,20 @@ var iterators = sync.Pool{New: func() any { return new(record.Iterator) }}
 
 // Records decodes a batch. Each record is valid until the next one. An error from [record.Iterator] ends the iteration.
 func Records(batch []byte, o record.IterOptions) iter.Seq2[*record.Record, error] {
-	return func(yield func(*record.Record, error) bool) {
-		it := iterators.Get().(*record.Iterator)
-		defer iterators.Put(it)
-		defer it.Close()
-		for err := it.Reset(batch, o); err == nil && it.Next(); {
-			if !yield(it.Record(), nil) {
-				return
-			}
+	// A function this small is inlined, so the caller's loop allocates nothing.
+	return func(yield func(*record.Record, error) bool) { yieldRecords(batch, o, yield) }
+}
+
+func yieldRecords(batch []byte, o record.IterOptions, yield func(*record.Record, error) bool) {
+	it := iterators.Get().(*record.Iterator)
+	defer iterators.Put(it)
+	defer it.Close()
+	for err := it.Reset(batch, o); err == nil && it.Next(); {
+		if !yield(it.Record(), nil) {
+			return
 		}
-		if err := it.Err(); err != nil {
-			yield(nil, err)
-		}
+	}
+	if err := it.Err(); err != nil {
+		yield(nil, err)
 	}
 }

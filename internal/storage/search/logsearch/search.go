@@ -110,7 +110,7 @@ func (s *Search) readBatch(b *commitlog.Batch, fn Visitor) error {
 	s.LogBytes += int64(b.SizeBytes)
 	s.Work += int64(b.SizeBytes)
 	for rec, err := range b.Records(record.IterOptions{Memory: s.Memory}) {
-		if errors.As(err, new(*record.CorruptError)) {
+		if _, corrupt := errors.AsType[*record.CorruptError](err); corrupt {
 			return fmt.Errorf("%w: %w", commitlog.ErrCorruptMessage, err)
 		}
 		if err != nil {
