@@ -116,7 +116,7 @@ func (p *Producer) Options() []kgo.Opt {
 		kgo.ProducerBatchMaxBytes(p.BatchLimit(int(requestBytes))),
 		kgo.ProduceRequestTimeout(max(p.Millis("request.timeout.ms"), minTimeout)),
 		kgo.RecordDeliveryTimeout(p.clampMillis("delivery.timeout.ms", time.Second, forever)),
-		kgo.RecordRetries(int(p.Int("retries"))), kgo.RecordPartitioner(p.partitioner()),
+		kgo.RecordRetries(int(p.Int("retries"))), kgo.RecordPartitioner(p.Partitioner()),
 		kgo.ProducerBatchCompression(p.codec()), kgo.AllowAutoTopicCreation(),
 	)
 	if !p.Idempotent {
@@ -145,7 +145,8 @@ func (p *Producer) BatchLimit(largest int) int32 {
 	return int32(max(limit, SmallestBatch))
 }
 
-func (p *Producer) partitioner() kgo.Partitioner {
+// Partitioner returns the one that partitioner.class and its settings select.
+func (p *Producer) Partitioner() kgo.Partitioner {
 	if p.RoundRobin {
 		return kgo.RoundRobinPartitioner()
 	}

@@ -61,7 +61,7 @@ func (r refreshOnDisconnect) OnBrokerDisconnect(kgo.BrokerMetadata, net.Conn) {
 	r.batcher.client.ForceMetadataRefresh()
 }
 
-// result is the outcome of one record. The partition is also set if the record has failed.
+// result is the outcome of one record. The partition is also set if the record has failed after it got one.
 type result struct {
 	position
 	err error
@@ -107,7 +107,8 @@ func (b *batcher) produce(ctx context.Context, topic string, records []timedReco
 func (b *batcher) convert(topic string, records []timedRecord) {
 	b.records = b.records[:0]
 	for _, r := range records {
-		converted := kgo.Record{Topic: topic, Key: r.key, Value: r.value, Timestamp: time.UnixMilli(r.timestamp)}
+		converted := kgo.Record{Topic: topic, Partition: r.partition, Key: r.key, Value: r.value,
+			Timestamp: time.UnixMilli(r.timestamp)}
 		for _, h := range r.headers {
 			converted.Headers = append(converted.Headers, kgo.RecordHeader{Key: string(h.Key), Value: h.Value})
 		}

@@ -90,6 +90,36 @@ func TestOnlyTheBadLineFails(t *testing.T) {
 	}
 }
 
+// Every batch is above the topic's limit, so all lines are sent again.
+func TestLinesWithoutKeysStayInOrderAfterARejection(t *testing.T) {
+	const lines = 5000
+	input, _ := numberedLines(0, lines)
+	for _, flags := range []string{"", "--command-property partitioner.class=" +
+		"org.apache.kafka.clients.producer.RoundRobinPartitioner"} {
+		b := brokerWithConfigs(t, 3, map[string]string{"max.message.bytes": "10000"})
+		if said := produceWith(t.Context(), b, ConsoleTool, input, "--request-timeout-ms 60000 "+flags); said != "" {
+			t.Fatalf("got:\n%.1000s", said)
+		}
+		client := must.Value(kgo.NewClient(kgo.SeedBrokers(b.Addr()), kgo.ConsumeTopics("t")))
+		defer client.Close()
+		var numbers [3][]string
+		for read := 0; read < lines; {
+			fetches := client.PollFetches(t.Context())
+			must.Succeed(t, fetches.Err())
+			for r := range fetches.RecordsAll() {
+				_, number, _ := strings.Cut(string(r.Value), "\t")
+				numbers[r.Partition] = append(numbers[r.Partition], number)
+				read++
+			}
+		}
+		for partition, stored := range numbers {
+			if !slices.IsSorted(stored) {
+				t.Errorf("%q: the lines of partition %d are out of order", flags, partition)
+			}
+		}
+	}
+}
+
 func TestLongLinesWithoutAcks(t *testing.T) {
 	b := brokerWithConfigs(t, 1, map[string]string{"max.message.bytes": "100000"})
 	var input strings.Builder

@@ -29,22 +29,20 @@ func (s *sender) deliver(ctx context.Context, records []timedRecord) error {
 		if !stalled && slices.ContainsFunc(results, s.needsNewBatcher) {
 			b.client.Close()
 		}
-		if trouble.lost > 0 && !s.conf.Idempotent {
-			s.env.Log("WARN", senderLogger, fmt.Sprintf("Got no produce response on topic %s, so retries can write "+
-				"duplicates: %s", s.topic, trouble.lastLoss.Message))
-		}
+		s.warnOfLostRequests(trouble)
 		lost += trouble.lost
 		// The library starts a new producer epoch after a failure, so the broker would not recognize a duplicate.
 		mayResend := lost == 0 || !s.conf.Idempotent && lost <= s.conf.Int("retries")
 		var again, rejected failedRecords
 		for i, r := range results {
+			records[i].partition = r.partition
 			switch {
 			case r.err == nil:
 				s.reportDelivered(records[i], r.position)
 			case mayResend && isRejection(r.err):
-				rejected = append(rejected, failedRecord{records[i], r})
+				rejected = append(rejected, failedRecord{records[i], r.err})
 			case errors.Is(r.err, kgo.ErrClientClosed), mayResend && s.isOutage(r.err, trouble):
-				again = append(again, failedRecord{records[i], r})
+				again = append(again, failedRecord{records[i], r.err})
 			default:
 				err = cmp.Or(err, s.reportFailed(records[i], s.failure(r.err, trouble)))
 			}
@@ -61,6 +59,17 @@ func (s *sender) deliver(ctx context.Context, records []timedRecord) error {
 		records = again.records()
 	}
 	return nil
+}
+
+func (s *sender) warnOfLostRequests(trouble connectionTrouble) {
+	if trouble.lost == 0 || s.conf.Idempotent {
+		return
+	}
+	text := "Got no produce response on topic %s, so retries can write duplicates: %s"
+	if s.conf.Acks == 0 {
+		text = "Lost a connection while writing to topic %s with acks=0, so records may be missing: %s"
+	}
+	s.env.Log("WARN", senderLogger, fmt.Sprintf(text, s.topic, trouble.lastLoss.Message))
 }
 
 // batcherFor returns a batcher whose batch limit suits the records. The library rejects a record above that limit, and
@@ -95,7 +104,7 @@ func (s *sender) needsNewBatcher(r result) bool {
 
 type failedRecord struct {
 	timedRecord
-	result
+	err error
 }
 
 type failedRecords []failedRecord
@@ -149,7 +158,7 @@ func (s *sender) expire(ctx context.Context, records failedRecords) error {
 	groups := records.byPartition()
 	for _, r := range records {
 		f := cli.Fail(classKafkaTimeout, "Expiring %d record(s) for %s-%d:%d ms has passed since batch creation",
-			len(groups[r.partition]), s.topic, r.partition, s.deliveryTimeout.Milliseconds())
+			len(groups[r.partition]), s.topic, max(r.partition, 0), s.deliveryTimeout.Milliseconds())
 		if err := s.reportFailed(r.timedRecord, f); err != nil {
 			return err
 		}

@@ -167,7 +167,7 @@ func (r *perfRun) next(i int64) []byte {
 // produce passes a record to the client. It adds a success to the statistics, and prints a failure. If the client's
 // buffer is full, the call blocks for at most max.block.ms.
 func (r *perfRun) produce(ctx context.Context, value []byte, sentMs int64) {
-	timed := timedRecord{inputRecord{value: value}, sentMs}
+	timed := timedRecord{inputRecord{value: value}, sentMs, noPartition}
 	if f := r.meta.tooLarge(timed); f != nil {
 		r.reportFailed(f)
 		return

@@ -62,6 +62,7 @@ type sender struct {
 type timedRecord struct {
 	inputRecord
 	timestamp int64 // Unix time in milliseconds
+	partition int32 // of the last attempt, or noPartition
 }
 
 // position is where a record was appended. The offset is -1 if the broker did not report it.
@@ -77,7 +78,7 @@ func openSender(env *cli.Env, settings cli.Properties, topic string) (*sender, e
 		return nil, err
 	}
 	env = env.ForCluster()
-	options := append(conf.Options(), conf.RetryPause())
+	options := append(conf.Options(), conf.RetryPause(), kgo.RecordPartitioner(resendPartitioner{conf.Partitioner()}))
 	if !conf.Idempotent { // otherwise a batch could be appended after an earlier one has failed
 		options = append(options, kgo.MaxProduceRequestsInflightPerBroker(1))
 	}
@@ -168,7 +169,7 @@ func (s *sender) sendChunk(ctx, sendCtx context.Context, chunk inputChunk) error
 		if ctx.Err() != nil {
 			return nil
 		}
-		if err := s.add(sendCtx, timedRecord{r, now}); err != nil {
+		if err := s.add(sendCtx, timedRecord{r, now, noPartition}); err != nil {
 			return err
 		}
 		if s.sync {
@@ -200,7 +201,7 @@ func (s *sender) lingerOver() <-chan time.Time {
 
 // send adds a record with the current time.
 func (s *sender) send(ctx context.Context, r inputRecord) error {
-	return s.add(ctx, timedRecord{r, s.env.Now().UnixMilli()})
+	return s.add(ctx, timedRecord{r, s.env.Now().UnixMilli(), noPartition})
 }
 
 // add queues a record for the next flush. If the record does not fit, the earlier ones are sent first.

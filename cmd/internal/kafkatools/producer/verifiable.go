@@ -131,7 +131,7 @@ func (v *verifiableProducer) generate(ctx context.Context, records chan<- timedR
 	createMs := v.args.Int("--message-create-time")
 	for i := int64(0); i != limit; i++ {
 		now := v.env.Now().UnixMilli()
-		r := timedRecord{v.numbered(i), now}
+		r := timedRecord{v.numbered(i), now, noPartition}
 		if createMs >= 0 { // as in Kafka, each record advances the timestamp by the total elapsed time
 			r.timestamp, createMs = createMs, createMs+now-v.startMs
 		}
