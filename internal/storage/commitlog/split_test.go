@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"tidemark/internal/storage/format/layout"
+	"tidemark/internal/storage/format/producerstate"
 	"tidemark/record"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/trial"
@@ -241,4 +242,42 @@ func syncAll(t *testing.T, w *testLog) {
 	must.Succeed(t, err)
 	must.Succeed(t, whole.Sync())
 	must.Succeed(t, whole.Close())
+}
+
+// The last batch follows a gap, and no checkpoint confirms it. A replica would fetch it again, but a split makes it the
+// first of its segment.
+func TestReplicaSplitsBeforeItJudgesItsLastBatch(t *testing.T) {
+	w := wideLog(t, farOffsets, false)
+	w.clean, w.replicated = true, true
+	must.Succeed(t, w.open())
+	if end := w.log.EndOffset(); end != 9000000001 {
+		t.Errorf("the log ends at %d", end)
+	}
+	must.Succeed(t, w.close())
+}
+
+// Only a producer snapshot shows where these logs ended.
+func TestSplitKeepsTheEndOfACleanlyClosedLog(t *testing.T) {
+	offsets := []int64{57, 58, 5_000_000_000, 5_000_000_007}
+	for name, c := range map[string]struct {
+		replicated bool
+		lostBytes  int
+	}{"a replica with a gap before its last batch": {true, 0}, "a single node with half of its last batch": {false, 30}} {
+		t.Run(name, func(t *testing.T) {
+			w := wideLog(t, offsets, false)
+			w.clean, w.replicated = true, c.replicated
+			log := filepath.Join(testDir, layout.FileName(0, layout.Log))
+			data := must.Value(vfs.ReadFile(w.mem, log))
+			must.Succeed(t, vfs.WriteFileAtomic(w.mem, log, data[:len(data)-c.lostBytes]))
+			snapshot := filepath.Join(testDir, layout.FileName(5_000_000_008, layout.Snapshot))
+			must.Succeed(t, vfs.WriteFileAtomic(w.mem, snapshot, producerstate.EncodeSnapshot(nil)))
+			for range 2 {
+				must.Succeed(t, w.open())
+				if end := w.log.EndOffset(); end != 5_000_000_008 {
+					t.Errorf("the log ends at %d", end)
+				}
+				must.Succeed(t, w.close())
+			}
+		})
+	}
 }

@@ -45,29 +45,21 @@ func (r *Recovery) Apply(p *Plan) (*Result, error) {
 		return &Result{Repeat: &again}, r.o.Dir.Resolve(p.Leftovers)
 	}
 	a := applier{Recovery: r, plan: p, manifest: manifest.NewTracker(&r.survey.Known)}
-	for _, step := range []func() error{
-		a.markLosses, a.removeLeftovers, a.createMetadataFiles, a.recreateSegments, a.storeDerived, a.endSegments,
-	} {
+	for _, step := range a.steps() {
 		if err := step(); err != nil {
 			return nil, err
 		}
+		if a.splitInto != nil {
+			again.splitInto = slices.Concat(again.splitInto, a.splitInto)
+			again.KeepIntact = true // a split moves the gaps of a segment to the ends of its parts
+			return &Result{Repeat: &again}, nil
+		}
 	}
-	switch p.Repeat {
-	case WithoutStart:
+	if p.Repeat == WithoutStart {
 		r.o.Dir.Logger.Warn("the log ends before its start offset; taking that offset from the leader",
 			"start", r.survey.StartOffset)
 		again.StartOffset = 0
 		return &Result{Repeat: &again}, nil
-	case AfterSplit:
-		if err := r.epochs.Flush(); err != nil { // restored epochs must keep the offsets that the split drops
-			return nil, err
-		}
-		bases, err := r.split(p.Split)
-		again.splitInto = slices.Concat(again.splitInto, bases)
-		again.KeepIntact = true // a split moves the gaps of a segment to the ends of its parts
-		if bases != nil || err != nil {
-			return &Result{Repeat: &again}, err
-		}
 	}
 	if err := a.addActiveSegment(); err != nil {
 		return nil, err
@@ -84,6 +76,29 @@ type applier struct {
 	plan      *Plan
 	manifest  manifest.Tracker
 	producers *producerstate.Manager // set by storeDerived
+	splitInto []int64                // set by splitOverflow
+}
+
+// steps returns the changes in their order. After a crash, a split has to wait until the torn tail is gone. After a
+// clean shutdown it comes first, because the later steps remove the evidence of where the log ended, which the next
+// round needs.
+func (a *applier) steps() []func() error {
+	first := []func() error{a.markLosses, a.removeLeftovers, a.createMetadataFiles, a.recreateSegments}
+	if a.o.Clean {
+		return append(first, a.splitOverflow, a.storeDerived, a.endSegments)
+	}
+	return append(first, a.storeDerived, a.endSegments, a.splitOverflow)
+}
+
+func (a *applier) splitOverflow() (err error) {
+	if a.plan.Repeat != AfterSplit {
+		return nil
+	}
+	if err := a.epochs.Flush(); err != nil { // restored epochs must keep the offsets that the split drops
+		return err
+	}
+	a.splitInto, err = a.split(a.plan.Split)
+	return err
 }
 
 func (r *Recovery) removeManifest() error {

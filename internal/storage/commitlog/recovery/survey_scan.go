@@ -158,7 +158,7 @@ func endsLog(h record.Header, later []*segment.Segment) bool {
 // An epoch reaches the checkpoint before its first batch is written. A gap can be legitimate, but then the batch came
 // from an old part of the leader's log, and is fetched again.
 func (r *Recovery) checkLastBatch(h record.Header, next int64) error {
-	if r.o.Kind != Replica {
+	if r.o.Kind != Replica || r.survey.closedAt(h.NextOffset()) {
 		return nil
 	}
 	if h.NextOffset() <= max(r.o.RecoveryPoint, r.o.HighWatermark) {

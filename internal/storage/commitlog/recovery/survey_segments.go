@@ -106,6 +106,9 @@ func (r *Recovery) verifyBeforeNext(i int) error {
 func (r *Recovery) surveyEnd() error {
 	s := &r.survey
 	i := len(r.segments) - 1
+	if s.Segments[i].Verified { // it comes from a split
+		return nil
+	}
 	last := r.at(i)
 	size, err := last.Size()
 	if err != nil {
@@ -123,7 +126,7 @@ func (r *Recovery) surveyEnd() error {
 	case next-gap == s.RecoveryPoint: // certainly corruption, because the log ended there
 		defer last.SetLimit(0)
 		return r.verify(i, s.RecoveryPoint) // the limit rejects the batch
-	case s.Kind == Replica && next != s.RecordedEnd: // checkLastBatch decides
+	case s.Kind == Replica && !s.closedAt(next): // checkLastBatch decides
 		return r.verify(i, 0)
 	}
 	s.Segments[i].Next = next
@@ -131,6 +134,9 @@ func (r *Recovery) surveyEnd() error {
 	s.Segments[i].File = last.LogName()
 	return nil
 }
+
+// closedAt reports whether the small files confirm that the log was closed cleanly with this end offset.
+func (s *Survey) closedAt(end int64) bool { return s.Clean && end == s.RecordedEnd }
 
 // unconfirmedGap returns the number of unused offsets before the last batch, if the log ends above the recovery point
 // after a clean shutdown. Corruption may have raised that batch's base offset, and no later batch can show that.
