@@ -77,6 +77,13 @@ func (m *Manager) retractDeleted(d *directory, tp kafka.TopicPartition) {
 	}
 }
 
+// retractAll is retract for a caller that holds no lock.
+func (m *Manager) retractAll(d *directory) error {
+	d.checkpointMu.Lock()
+	defer d.checkpointMu.Unlock()
+	return m.retract(d)
+}
+
 // retract removes the entries of the logs that a directory no longer has, and lowers those of logs that have shrunk. It
 // writes only the files that change. The caller holds d.checkpointMu, and the directory is loaded.
 func (m *Manager) retract(d *directory) error {

@@ -16,9 +16,9 @@ import (
 // syncedLogs lists the logs of a directory whose appends were synced before they were acknowledged, as flush.messages=1
 // requires. After a crash, recovery and elections rely on this list, because the config may have changed since.
 //
-// A log may be added at any time, but must be removed before its first append with another config. Kafka and older
-// releases do not maintain the file. They register the broker before they append, however, so the file is valid only if
-// it has the broker epoch of the last registration.
+// A log may be added once it is flushed, and its checkpointed high watermark is not beyond its end. It must be removed
+// before its first append with another config. Kafka and older releases do not maintain the file. They register the
+// broker before they append, however, so the file is valid only if it has the broker epoch of the last registration.
 type syncedLogs struct {
 	mu          locks.Mutex // serializes the writers; it is taken before Manager.mu
 	fs          vfs.FS
@@ -105,6 +105,13 @@ func (m *Manager) RecordSyncedLogs(brokerEpoch int64, inSync func(kafka.TopicPar
 			// The flush covers the records from before the config was set. If it fails, the directory goes offline.
 			if syncsEachAppend(log) && !d.syncedLogs.all()[tp] && inSync(tp) && log.FlushIfDue() == nil {
 				flushed[log] = true
+			}
+		}
+		// A power loss may have shortened these logs. The next recovery would take their old high watermarks for a proof
+		// that synced records are missing.
+		if len(flushed) > 0 {
+			if err := m.retractAll(d); err != nil {
+				return err
 			}
 		}
 		d.syncedLogs.mu.Lock()

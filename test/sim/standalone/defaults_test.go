@@ -5,6 +5,7 @@ package standalone
 import (
 	"bytes"
 	"math/rand/v2"
+	"net/netip"
 	"os"
 	"strings"
 	"testing"
@@ -40,6 +41,8 @@ func withSingleNode(t *testing.T, settings map[string]string, test func(singleNo
 	simnet.Run(t, func(t *testing.T, nw *simnet.Network) {
 		n := singleNode{node.Simulated(t, nw.Host("node"), settings), t}
 		n.Standalone, n.SyncsByDefault = true, true
+		n.Addr = netip.AddrPortFrom(n.Host.IP, node.BrokerPort).String() // the tools would ask the real resolver for a name
+		n.Settings["advertised.listeners"] = "PLAINTEXT://" + n.Addr
 		n.Start(t)
 		n.admin().CreateTopic(t, "t", 1)
 		test(n)
@@ -183,6 +186,23 @@ func TestRecoveryIgnoresTodaysFlushConfig(t *testing.T) {
 			n.crashWithZeroedSector()
 			wantTruncated(n)
 		})
+	})
+}
+
+// The first power loss leaves a high watermark checkpoint beyond the end of the log. With the default config, that
+// would prove a loss of synced records.
+func TestPowerLossRightAfterTheNodeBeginsToSync(t *testing.T) {
+	const key = "log.flush.interval.messages"
+	withSingleNode(t, map[string]string{key: neverSync}, func(n singleNode) {
+		n.write(5)
+		time.Sleep(6 * time.Second)
+		n.cutPower()
+		delete(n.Settings, key)
+		n.Start(n.t)
+		time.Sleep(time.Second)
+		n.cutPower()
+		n.Start(n.t)
+		n.wantEnd(0)
 	})
 }
 
