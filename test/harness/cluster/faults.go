@@ -26,7 +26,7 @@ type Fault struct {
 // BasicFaults are crashes, network partitions, lost files and an operator's changes. Some apply only to certain nodes
 // or clusters.
 var BasicFaults = slices.Concat(CombinedFaults, []Fault{partitionFromControllers, longPause, recreateTopic,
-	createOnKilled, reassignReplicas, powerLoss, PowerLossOfAll, addBroker, removeBroker})
+	createOnKilled, reassignReplicas, powerLoss, PowerLossOfAll, addBroker, removeBroker, restartWithOtherConfigs})
 
 // Targets returns the nodes that the fault can hit.
 func (f Fault) Targets(among []*Node) []*Node {

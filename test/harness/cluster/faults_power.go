@@ -11,7 +11,9 @@ var powerLoss = Fault{Name: "power loss", runningLeader: otherBroker, survivable
 
 // PowerLossOfAll is safe only if brokers sync each record.
 var PowerLossOfAll = Fault{Name: "power loss of all", takesMajority: true,
-	applies: func(n *Node) bool { return n.Cluster.Simulated() && n.Settings["log.flush.interval.messages"] == "1" },
+	applies: func(n *Node) bool {
+		return n.Cluster.Simulated() && n.Cluster.Options.Settings["log.flush.interval.messages"] == "1"
+	},
 	begin: func(s *injection) {
 		for _, n := range s.Cluster.Nodes() {
 			n.PowerOff(s.t, s.rng)

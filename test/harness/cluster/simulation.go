@@ -16,7 +16,6 @@ import (
 	"tidemark/cmd/tooltest"
 	"tidemark/internal/base/network"
 	"tidemark/internal/config"
-	"tidemark/internal/offline/target"
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/offline/verifybucket"
 	"tidemark/internal/storage/format/layout"
@@ -134,22 +133,11 @@ func (*simulation) onRealDisk(t testing.TB, n *Node, tool func(config string)) {
 
 func (*simulation) verifyFiles(t testing.TB, n *Node) {
 	t.Helper()
-	targets, err := target.Resolve(n.FS, n.Dirs())
-	must.Succeed(t, err)
-	// A replica that was reassigned away keeps its damage, because nothing repairs or reads it again.
-	targets = slices.DeleteFunc(targets, func(dir target.Target) bool {
-		return dir.State == layout.Stray || dir.State == layout.Deleted
-	})
-	settings, err := target.NewSettings(n.FS, nil, nil)
-	must.Succeed(t, err)
-	settings.AddSearchDirs(n.Dirs())
-	_, err = verify.Run(t.Context(), n.FS, targets, verify.Options{Settings: settings, LogDirs: n.Dirs(),
-		NowMs: time.Now().UnixMilli(), Report: func(f verify.Finding) {
-			if !ledger.InterruptedWrite(f) && !n.explains(f) {
-				t.Errorf("the files of %v: %+v", n, f)
-			}
-		}})
-	must.Succeed(t, err)
+	for _, f := range ledger.Findings(t, n.FS, n.Dirs()) {
+		if !n.explains(f) {
+			t.Errorf("the files of %v: %+v", n, f)
+		}
+	}
 }
 
 // explains reports whether a finding only shows an injected fault that a broker need not undo.
