@@ -258,22 +258,23 @@ func TestReplicaSplitsBeforeItJudgesItsLastBatch(t *testing.T) {
 
 // Only a producer snapshot shows where these logs ended.
 func TestSplitKeepsTheEndOfACleanlyClosedLog(t *testing.T) {
-	offsets := []int64{57, 58, 5_000_000_000, 5_000_000_007}
 	for name, c := range map[string]struct {
-		replicated bool
-		lostBytes  int
-	}{"a replica with a gap before its last batch": {true, 0}, "a single node with half of its last batch": {false, 30}} {
+		replicated    bool
+		lastBase, end int64
+		lostBytes     int
+	}{
+		"a replica with a gap before its last batch": {true, 0, 5_000_000_008, 0},
+		"a single node with half of its last batch":  {false, 5_000_000_012, 5_000_000_013, 30},
+	} {
 		t.Run(name, func(t *testing.T) {
-			w := wideLog(t, offsets, false)
+			w := wideLog(t, []int64{57, 58, 5_000_000_000, 5_000_000_007}, c.lastBase > 0)
 			w.clean, w.replicated = true, c.replicated
-			log := filepath.Join(testDir, layout.FileName(0, layout.Log))
-			data := must.Value(vfs.ReadFile(w.mem, log))
-			must.Succeed(t, vfs.WriteFileAtomic(w.mem, log, data[:len(data)-c.lostBytes]))
-			snapshot := filepath.Join(testDir, layout.FileName(5_000_000_008, layout.Snapshot))
-			must.Succeed(t, vfs.WriteFileAtomic(w.mem, snapshot, producerstate.EncodeSnapshot(nil)))
+			data := must.Value(vfs.ReadFile(w.mem, segmentPath(c.lastBase, layout.Log)))
+			must.Succeed(t, vfs.WriteFileAtomic(w.mem, segmentPath(c.lastBase, layout.Log), data[:len(data)-c.lostBytes]))
+			must.Succeed(t, vfs.WriteFileAtomic(w.mem, segmentPath(c.end, layout.Snapshot), producerstate.EncodeSnapshot(nil)))
 			for range 2 {
 				must.Succeed(t, w.open())
-				if end := w.log.EndOffset(); end != 5_000_000_008 {
+				if end := w.log.EndOffset(); end != c.end {
 					t.Errorf("the log ends at %d", end)
 				}
 				must.Succeed(t, w.close())
