@@ -113,8 +113,8 @@ func (a *applier) addActiveSegment() error {
 	p := a.plan
 	switch {
 	case p.LostEnd != nil && !p.LostEnd.IsHole:
-		a.o.Dir.Logger.Error("records are missing at the end of a log that was closed cleanly; their offsets will not "+
-			"be reused", "first_offset", p.LostEnd.From, "next_offset", p.End)
+		a.o.Dir.Logger.Error("records are missing at the end of a log; their offsets will not be reused",
+			"first_offset", p.LostEnd.From, "next_offset", p.End)
 	case len(a.survey.Segments) == 0 && p.End > a.survey.StartOffset:
 		a.o.Dir.Logger.Error("all local segments of a tiered log are missing; records that were not uploaded are lost",
 			"next_offset", p.End)

@@ -48,11 +48,12 @@ func (d *description) describeSegments() {
 			if d.plan.Truncation != nil && c.From >= *d.plan.Truncation {
 				break
 			}
-			d.keepsBadOffsets = d.keepsBadOffsets || c.From < c.To
+			hasRecords := max(c.From, d.plan.Start) < c.To
+			d.keepsBadOffsets = d.keepsBadOffsets || hasRecords
 			switch {
 			case c.IsHole():
 				d.add("mark %s as missing; %s", offsets(c.From, c.To), d.remedy())
-			case c.From >= c.To:
+			case !hasRecords:
 				d.add("keep %s of corrupt data without records in %s", human.FormatBytes(c.End-c.Pos), name)
 			default:
 				d.add("keep %s in %s as corrupt; %s", offsets(c.From, min(c.To, d.nextOffset(i))), name, d.remedy())

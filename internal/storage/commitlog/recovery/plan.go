@@ -282,7 +282,7 @@ func (p *planner) decideLostEnd() {
 	case plan.End >= known:
 	case p.Tiered && plan.Keep == 0: // the log continues after its remote segments
 		plan.End = known
-	case p.Clean:
+	case p.Clean || p.endWasRepaired():
 		plan.LostEnd = &LostEnd{From: plan.End}
 		plan.End = known
 		plan.Roll = true

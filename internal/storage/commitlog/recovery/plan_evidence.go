@@ -5,7 +5,7 @@ import "slices"
 // The files show in four ways how far a log had got. The stronger the consequence, the more evidence it needs:
 //
 //	syncedEnd   below it, bad bytes are corruption, and never a torn write
-//	knownEnd    below it, bad bytes stay in the log; after a clean shutdown, missing offsets are not reused either
+//	knownEnd    below it, bad bytes stay in the log; after a clean shutdown or a repair, no offset is reused
 //	reached     like knownEnd, for the bad bytes at the end of the last segment
 //	provenEnd   below it, missing offsets become a hole, at which consumers stop
 
@@ -61,4 +61,11 @@ func (p *planner) provenEnd() int64 {
 		return p.knownEnd()
 	}
 	return p.Known.LostEnd(p.plan.End, p.Segments[i].Base, p.sizeOf(i))
+}
+
+// endWasRepaired reports whether a repair has removed synced records from the end of an only replica.
+func (p *planner) endWasRepaired() bool {
+	i := p.plan.Keep - 1
+	return p.FindHoles && i >= 0 && p.plan.End < p.Known.DurableEnd() &&
+		p.Known.TailWasCut(p.Segments[i].Base, p.sizeOf(i))
 }

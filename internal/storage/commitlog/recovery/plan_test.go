@@ -199,6 +199,17 @@ func TestEvidenceAgainstALossInTheCrash(t *testing.T) {
 	}
 }
 
+func TestOffsetsThatARepairHasRemovedAreNotReused(t *testing.T) {
+	for _, log := range []Log{stopped(Standalone, 6), crashed(Standalone, 6), crashedWithSyncedAppends(OnlyReplica, 6)} {
+		log.FindHoles = true
+		s := drawn("...|.", log)
+		s.Known.Others = []string{segment.CutName(3, 100)}
+		if got := outcome(t, s); got != "ends at 6, skips offsets 4 to 5" {
+			t.Errorf("%+v: the log %s", log, got)
+		}
+	}
+}
+
 // A tool opens logs in this way, and so does a broker for a partition that is not assigned to it.
 func TestALostEndIsNoHoleWithoutFindHoles(t *testing.T) {
 	for want, log := range map[string]Log{
@@ -239,6 +250,8 @@ func TestDescribe(t *testing.T) {
 			[]string{"create " + first + " as an empty file, because it is missing",
 				"mark offsets 0 to 2 as missing; another replica has to supply them", transactions,
 				"continue the log at offset 6"}},
+		{drawn("x..", stopped(Standalone, 3)), func(s *Survey) { s.StartOffset = 1 }, []string{
+			"keep 100 B of corrupt data without records in " + first, "continue the log at offset 3"}},
 		{drawn("...", stopped(Standalone, 3)), startsLater, []string{
 			"set " + first + " aside, because it lies outside the log", "continue the log at offset 9"}},
 		{drawn("...", stopped(Replica, 3)), startsLater, []string{
