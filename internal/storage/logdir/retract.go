@@ -77,8 +77,7 @@ func (m *Manager) retractDeleted(d *directory, tp kafka.TopicPartition) {
 	}
 }
 
-// retractAll is retract for a caller that holds no lock.
-func (m *Manager) retractAll(d *directory) error {
+func (m *Manager) lockAndRetract(d *directory) error {
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
 	return m.retract(d)

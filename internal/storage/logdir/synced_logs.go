@@ -110,7 +110,7 @@ func (m *Manager) RecordSyncedLogs(brokerEpoch int64, inSync func(kafka.TopicPar
 		// A power loss may have shortened these logs. The next recovery would take their old high watermarks for a proof
 		// that synced records are missing.
 		if len(flushed) > 0 {
-			if err := m.retractAll(d); err != nil {
+			if err := m.lockAndRetract(d); err != nil {
 				return err
 			}
 		}

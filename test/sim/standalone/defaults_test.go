@@ -199,7 +199,10 @@ func TestPowerLossRightAfterTheNodeBeginsToSync(t *testing.T) {
 		n.cutPower()
 		delete(n.Settings, key)
 		n.Start(n.t)
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // less than the interval of the high watermark checkpoint
+		if list := must.Value(vfs.ReadFile(n.FS, "/data/"+layout.SyncedLogsFile)); !bytes.Contains(list, []byte(`"t"`)) {
+			n.t.Fatalf("the synced logs are %s", list)
+		}
 		n.cutPower()
 		n.Start(n.t)
 		n.wantEnd(0)

@@ -197,13 +197,9 @@ func TestMetadataIsNotRequestedForEachPartition(t *testing.T) {
 		records = append(records, &kgo.Record{Partition: p, Value: []byte("v")})
 	}
 	f.produce(f.client(), records...)
-	var requests atomic.Int64
-	f.Inject(kmsg.Metadata, tidemarktest.Fault{Drop: true, Match: func(*tidemarktest.Request) bool {
-		requests.Add(1)
-		return false
-	}})
+	requests := f.Inject(kmsg.Metadata, tidemarktest.Fault{})
 	f.succeeds("", "out-199: records copied: 1")
-	if n := requests.Load(); n > 30 {
+	if n := requests.Hits(); n > 30 {
 		t.Errorf("%d Metadata requests for %d partitions", n, partitions)
 	}
 }

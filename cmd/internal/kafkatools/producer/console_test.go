@@ -102,6 +102,12 @@ func TestLinesWithoutKeysStayInOrderAfterARejection(t *testing.T) {
 		}
 		client := must.Value(kgo.NewClient(kgo.SeedBrokers(b.Addr()), kgo.ConsumeTopics("t")))
 		defer client.Close()
+		var stored int64
+		ends := must.Value(kadm.NewClient(client).ListEndOffsets(t.Context(), "t"))
+		ends.Each(func(end kadm.ListedOffset) { stored += end.Offset })
+		if stored != lines {
+			t.Fatalf("%q: %d lines are stored", flags, stored)
+		}
 		var numbers [3][]string
 		for read := 0; read < lines; {
 			fetches := client.PollFetches(t.Context())
@@ -112,8 +118,8 @@ func TestLinesWithoutKeysStayInOrderAfterARejection(t *testing.T) {
 				read++
 			}
 		}
-		for partition, stored := range numbers {
-			if !slices.IsSorted(stored) {
+		for partition, found := range numbers {
+			if !slices.IsSorted(found) {
 				t.Errorf("%q: the lines of partition %d are out of order", flags, partition)
 			}
 		}
