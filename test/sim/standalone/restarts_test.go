@@ -103,7 +103,8 @@ func (r *restarts) chooseTopicConfig() (syncs bool) {
 	}
 	client := r.Client(r.t)
 	defer client.Close()
-	altered := must.Value(kadm.NewClient(client).AlterTopicConfigs(r.t.Context(), []kadm.AlterConfig{change}, restartTopic))
+	altered, err := kadm.NewClient(client).AlterTopicConfigs(r.t.Context(), []kadm.AlterConfig{change}, restartTopic)
+	must.Succeed(r.t, err)
 	must.Succeed(r.t, altered[0].Err)
 	time.Sleep(100 * time.Millisecond) // the logs get the config after the response
 	syncs = change.Op == kadm.DeleteConfig
@@ -136,6 +137,7 @@ func (r *restarts) runUntilFault() {
 }
 
 // awaitChange stops the disk at a random one of its next changes, so that a fault comes in the middle of an operation.
+// It launches a node that is not running.
 func (r *restarts) awaitChange(among int64) {
 	var left atomic.Int64
 	left.Store(r.rng.Int64N(among))
