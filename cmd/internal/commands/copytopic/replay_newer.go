@@ -33,7 +33,7 @@ func (r *Replay) Advance(ctx context.Context) error {
 // partitions, so that it recognizes the earlier output.
 func (p *replayPlan) follow(previous *replayPlan) {
 	p.Generation = previous.Generation + 1
-	p.setProducer(previous.ProducerID >> startBits)
+	p.ProducerID = previous.nextProducerID()
 	p.Covered = sourceMarks{}
 	maps.Copy(p.Covered, previous.Covered)
 	for _, s := range previous.Sources {

@@ -72,7 +72,8 @@ func shortHash(data []byte) string {
 }
 
 // A producer id is derived, so that a run finds the records of earlier ones even without a checkpoint. From its high
-// bits to its low ones, it has hashes of the selection, of [ReplayOptions.Again], and of the target's end offsets.
+// bits to its low ones, it has hashes of the selection, of [ReplayOptions.Again], and of the target's end offsets
+// before the first plan. Each later plan adds one to the last part.
 const (
 	againBits = 18
 	startBits = 16
@@ -94,6 +95,13 @@ func replayID(selection, target, again string) int64 {
 // are deleted, and would take the first batches for retries.
 func (p *replayPlan) setProducer(replayID int64) {
 	p.ProducerID = replayID<<startBits | hashBits(p.TargetStarts, startBits)
+}
+
+// nextProducerID returns the id for the plan that follows. With another hash, two of a few hundred plans would probably
+// have the same id.
+func (p *replayPlan) nextProducerID() int64 {
+	const mask = 1<<startBits - 1
+	return p.ProducerID&^mask | (p.ProducerID+1)&mask
 }
 
 // isOwn reports whether a producer id belongs to any plan of this replay.
