@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -54,7 +55,10 @@ func TestOpenFailsIfAHoleCannotBeMarked(t *testing.T) {
 
 // crashesDuring returns what a process crash or a power loss can leave before each change to a file.
 func (r *replicaLog) crashesDuring(action func()) (crashed []*replicaLog) {
+	var mu sync.Mutex // a flush syncs its files in parallel
 	r.inject = func(op faultfs.Op, _ string) error {
+		mu.Lock()
+		defer mu.Unlock()
 		for _, keep := range []float64{0, 0.5, 1} {
 			if op.Mutates() && op != faultfs.Open {
 				crashed = append(crashed, r.afterPowerLoss(uint64(len(crashed)), keep))
