@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -37,6 +38,7 @@ func TestRandomRestarts(t *testing.T) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			withSingleNode(t, settings, func(n singleNode) {
 				r := &restarts{singleNode: n, rng: rand.New(rand.NewPCG(seed, 0)), losesWrites: seed%3 == 0}
+				r.changesIndexes = seed%2 == 0
 				r.history = newRestartHistory(n)
 				for range 8 {
 					r.runUntilFault()
@@ -48,7 +50,8 @@ func TestRandomRestarts(t *testing.T) {
 				}
 				n.Stop(n.t)
 				for _, f := range ledger.Findings(n.t, n.FS, n.Dirs()) {
-					if f.Kind != verify.IndexSparse { // an index has been rebuilt with a smaller size or another interval
+					// An index may have been rebuilt with a smaller size or another interval.
+					if f.Kind != verify.IndexSparse || !r.changesIndexes {
 						n.t.Errorf("log verify: %+v", f)
 					}
 				}
@@ -60,9 +63,10 @@ func TestRandomRestarts(t *testing.T) {
 // restarts chooses the configs and the faults of one seed.
 type restarts struct {
 	singleNode
-	rng         *rand.Rand
-	history     *restartHistory
-	losesWrites bool // the power may fail while appends are not synced
+	rng            *rand.Rand
+	history        *restartHistory
+	losesWrites    bool // the power may fail while appends are not synced
+	changesIndexes bool // the configs log.index.* may change
 }
 
 func (r *restarts) oneIn(n int) bool { return r.rng.IntN(n) == 0 }
@@ -81,7 +85,7 @@ func (r *restarts) changeConfigs() {
 	for _, configs := range []map[string]string{unsyncedConfigs, storageConfigs} {
 		for _, key := range slices.Sorted(maps.Keys(configs)) {
 			delete(r.Settings, key)
-			if r.oneIn(5) {
+			if r.oneIn(5) && (r.changesIndexes || !strings.HasPrefix(key, "log.index.")) {
 				r.Settings[key] = configs[key]
 			}
 		}
