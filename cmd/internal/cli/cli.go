@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -35,6 +36,8 @@ type Env struct {
 	Now            func() time.Time
 	// ClientOptions override those of each Kafka client, for example to connect it to a simulated network.
 	ClientOptions []kgo.Opt
+	// WrapConn is applied to each connection of a client from [NewClient], above TLS. It may be nil.
+	WrapConn func(net.Conn) net.Conn
 	// Network replaces the real network for a tool that opens its own connections. It may be nil.
 	Network network.Network
 	// BriefWarnings reports an unreachable broker once instead of with Kafka's log lines, even without a terminal.

@@ -68,17 +68,18 @@ func newClient(env *Env, kind ClientKind, settings Properties, more ...kgo.Opt) 
 		hooks = append(hooks, env.Connections.Observe(d))
 	}
 	d.Bootstrap = env.logins.preferReached(d.Bootstrap)
-	c, err := d.newClient(slices.Concat(more, env.ClientOptions), hooks...)
+	c, err := d.newClient(slices.Concat(more, env.ClientOptions), env.WrapConn, hooks...)
 	return c, kind.ConstructorError(err)
 }
 
 // NewClient is like the function [NewClient], for a command that has no client settings and prints no warnings.
 func (d Destination) NewClient(more ...kgo.Opt) (*kgo.Client, error) {
-	c, err := d.newClient(more)
+	c, err := d.newClient(more, nil)
 	return c.client, err
 }
 
-func (d Destination) newClient(more []kgo.Opt, hooks ...kgo.Hook) (c clusterClient, err error) {
+func (d Destination) newClient(more []kgo.Opt, wrap func(net.Conn) net.Conn, hooks ...kgo.Hook,
+) (c clusterClient, err error) {
 	c.seeds = strings.Split(d.Bootstrap, ",")
 	options := slices.Concat([]kgo.Opt{
 		kgo.SeedBrokers(c.seeds...),
@@ -99,10 +100,24 @@ func (d Destination) newClient(more []kgo.Opt, hooks ...kgo.Hook) (c clusterClie
 	defer idle.Close()
 	c.dial = idle.OptValue(kgo.Dialer).(dialFunc)
 	if !d.Controllers { // a controllerClient chooses its node itself
-		options = append(options, newFailover(c.seeds, c.dial, c.connOptions).options()...)
+		options = append(options, newFailover(c.seeds, wrapping(c.dial, wrap), c.connOptions).options()...)
 	}
 	c.client, err = kgo.NewClient(options...)
 	return c, err
+}
+
+// wrapping returns a dialer that applies wrap to its connections, unless wrap is nil.
+func wrapping(dial dialFunc, wrap func(net.Conn) net.Conn) dialFunc {
+	if wrap == nil {
+		return dial
+	}
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return wrap(conn), nil
+	}
 }
 
 // isConsumerOption recognizes the options with which a client would start to fetch or join a group.

@@ -125,7 +125,7 @@ func produceLines(ctx context.Context, env *cli.Env, o *producerOptions, args []
 	if err := s.sendAll(ctx, reader); err != nil {
 		return err
 	}
-	return &cli.Exit{Code: reportLosses(env, s.failed)}
+	return &cli.Exit{Code: s.exitStatus(s.failed)}
 }
 
 // check validates the options. It also warns about each deprecated option that was given, and uses its value for the

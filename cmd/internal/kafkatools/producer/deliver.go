@@ -62,13 +62,10 @@ func (s *sender) deliver(ctx context.Context, records []timedRecord) error {
 }
 
 func (s *sender) warnOfLostRequests(trouble connectionTrouble) {
-	if trouble.lost == 0 || s.conf.Idempotent {
+	if trouble.lost == 0 || s.conf.Idempotent || s.conf.Acks == 0 { // unackedWrites has its own warning
 		return
 	}
-	text := "Got no produce response on topic %s, so retries can write duplicates: %s"
-	if s.conf.Acks == 0 {
-		text = "Lost a connection while writing to topic %s with acks=0, so records may be missing: %s"
-	}
+	const text = "Got no produce response on topic %s, so retries can write duplicates: %s"
 	s.env.Log("WARN", senderLogger, fmt.Sprintf(text, s.topic, trouble.lastLoss.Message))
 }
 

@@ -45,6 +45,7 @@ type sender struct {
 
 	open    func(...kgo.Opt) (*kgo.Client, error)
 	batcher *batcher // nil until needed; see batcherFor
+	unacked *unackedWrites
 
 	pending      []timedRecord
 	pendingBytes int64     // an upper bound for the size of pending in a batch
@@ -77,7 +78,11 @@ func openSender(env *cli.Env, settings cli.Properties, topic string) (*sender, e
 	if err != nil {
 		return nil, err
 	}
-	env = env.ForCluster()
+	env = new(*env.ForCluster())
+	unacked := newUnackedWrites(env, conf, topic)
+	if conf.Acks == 0 {
+		env.WrapConn = unacked.wrap
+	}
 	options := append(conf.Options(), conf.RetryPause(), kgo.RecordPartitioner(resendPartitioner{conf.Partitioner()}))
 	if !conf.Idempotent { // otherwise a batch could be appended after an earlier one has failed
 		options = append(options, kgo.MaxProduceRequestsInflightPerBroker(1))
@@ -90,7 +95,7 @@ func openSender(env *cli.Env, settings cli.Properties, topic string) (*sender, e
 		return nil, err
 	}
 	s := newSender(env, conf, client, topic)
-	s.open = open
+	s.open, s.unacked = open, unacked
 	return s, nil
 }
 
@@ -140,7 +145,7 @@ func withGrace(ctx context.Context) (context.Context, func()) {
 func (s *sender) sendAll(ctx context.Context, reader *lineReader) error {
 	sendCtx, cancel := withGrace(ctx)
 	defer cancel()
-	defer s.flush(sendCtx)
+	defer s.finish(sendCtx)
 	chunks := make(chan inputChunk, chunkQueue)
 	go reader.readChunks(ctx, chunks)
 	for {
@@ -248,6 +253,23 @@ func (s *sender) tooLarge(r timedRecord) *cli.Failure {
 func (s *sender) flush(ctx context.Context) {
 	_ = s.deliver(ctx, s.pending) // fails only with --sync, which leaves no records pending
 	s.pending, s.pendingBytes = s.pending[:0], 0
+}
+
+// finish sends the pending records, and waits until it is known whether any were lost.
+func (s *sender) finish(ctx context.Context) {
+	s.flush(ctx)
+	s.unacked.confirmAll(ctx)
+}
+
+// exitStatus is like reportLosses, but also covers the records that were lost with acks=0, whose number is unknown.
+func (s *sender) exitStatus(failed int64) int {
+	status := reportLosses(s.env, failed)
+	if s.unacked.lost.Load() {
+		s.env.Advise("records may be missing, because a broker has rejected a request or a connection has failed; to see " +
+			"which records fail and why, use acks=1 or acks=all")
+		return 1
+	}
+	return status
 }
 
 func (s *sender) reportDelivered(r timedRecord, at position) {

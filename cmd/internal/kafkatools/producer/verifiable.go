@@ -85,7 +85,7 @@ func runVerifiable(ctx context.Context, env *cli.Env, args []string) int {
 	rate := 1000 * float64(v.acked) / float64(max(1, env.Now().UnixMilli()-v.startMs))
 	v.events.Print("tool_data", "sent", v.sent, "acked", v.acked, "target_throughput", values.Int("--throughput"),
 		"avg_throughput", json.Number(javafloat.Double(rate)))
-	return interrupted(max(status, reportLosses(env, v.sent-v.acked)))
+	return interrupted(max(status, s.exitStatus(v.sent-v.acked)))
 }
 
 // produce sends records until --max-messages is reached or ctx ends. It prints an event for every record sent.
@@ -100,7 +100,7 @@ func (v *verifiableProducer) produce(ctx context.Context) error {
 	go v.generate(ctx, records)
 	delivery, cancel := withGrace(ctx)
 	defer cancel()
-	defer v.flush(delivery)
+	defer v.finish(delivery)
 	for {
 		select {
 		case <-v.lingerOver():
