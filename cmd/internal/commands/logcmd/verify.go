@@ -27,8 +27,8 @@ The last line starts with the result:
   OK          the exit status is 0
   WARNING     there are no errors, but warnings or notes cause exit status 1 (see --fail-on)
   FAILED      there is at least one error
-  INCOMPLETE  no errors were found, but some files could not be read, or data was omitted
-              with --fail-if-partial
+  INCOMPLETE  no errors were found, but some files could not be read, or data was omitted,
+              such as the remote segments of a tiered topic without --config
 
 Verify is read-only and safe to use while a broker is running. It ignores writes in progress,
 and checks several times before it reports something as missing.
@@ -57,8 +57,8 @@ With --json, it prints objects of type "finding", and then one of type "summary"
 
 Unreadable files are reported on standard error, and the rest is still checked.
 
-Exit status: 0 no findings, 1 findings (with --fail-on: of at least that severity), 2 not
-everything could be checked. Timestamps in the future and uploads that may still be in
+Exit status: 0 no findings, 1 findings (with --fail-on: of at least that severity) or omitted
+data, 2 something could not be read. Timestamps in the future and uploads that may still be in
 progress affect the exit status only if you pass --fail-on.`
 
 const verifyExample = `  tidemark log verify /var/lib/kafka
