@@ -1,13 +1,12 @@
 package web
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
+	recordfilter "tidemark/internal/storage/search/filter"
 	"tidemark/internal/storage/search/logsearch"
 )
 
@@ -19,42 +18,51 @@ func (r *recordReader) awaitStable(p Partition, cursor partitionCursor) bool {
 	return !errors.Is(err, context.Canceled) && p.StableOffset() > cursor.Next
 }
 
-// checkCompaction notes in the result if compaction has passed the end of the time range. Later records may then have
-// replaced some in the range.
+// checkCompaction notes in the result if compaction may have replaced records of the time range by others outside it.
 func (r *recordReader) checkCompaction(ctx context.Context, p Partition) error {
-	if r.Span == nil || r.Span.Latest == math.MaxInt64 {
+	searched := r.newSearch(p.Log.StartOffset(), p.HighWatermark).Filter
+	if !searched.Timed() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), compactionCheckTime)
 	defer cancel()
-	ms, err := r.earliestCompleteEnd(ctx, p)
+	found, err := compactionUsage(ctx, p, searched)
 	if err != nil {
 		return fmt.Errorf("cannot tell whether compaction has passed the time range: %w", err)
 	}
-	if ms > 0 {
-		r.result.Usage.add(&usage{EarliestEndMs: ms})
-	}
+	r.result.Usage.add(found)
 	return nil
 }
 
-func (r *recordReader) earliestCompleteEnd(ctx context.Context, p Partition) (int64, error) {
+// compactionUsage returns nil if the range is complete.
+func compactionUsage(ctx context.Context, p Partition, searched recordfilter.Filter) (*usage, error) {
 	cleanedTo, err := p.CleanedTo()
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
-	compaction := logsearch.Compaction{CleanedTo: cmp.Or(cleanedTo, -1),
-		Compacts: p.Log.Config().CleanupPolicy.Compact(), PolicyKnown: true}
-	searched := r.newSearch(p.Log.StartOffset(), p.HighWatermark).Filter
-	return compaction.EarliestCompleteEnd(ctx, p.Log, searched, p.HighWatermark)
+	compaction := logsearch.ReplicaCompaction(cleanedTo, p.Log.Config().CleanupPolicy.Compact(), true)
+	verdict, earliestEndMs, err := compaction.CheckLog(ctx, p.Log, searched, p.HighWatermark)
+	switch {
+	case verdict.PassedTo > 0:
+		return &usage{EarliestEndMs: earliestEndMs}, err
+	case verdict.Backfill > 0:
+		return &usage{Flags: backfilled}, err
+	}
+	return nil, err
 }
 
-// compactedRemark explains that compaction has passed the end of a time range, or returns "".
+// compactedRemark explains why compaction may have removed keys from a time range, or returns "".
 func (v *view) compactedRemark(u *usage) string {
-	if u == nil || u.EarliestEndMs == 0 {
-		return ""
+	switch {
+	case u == nil:
+	case u.EarliestEndMs != 0:
+		return "Compaction has passed the end of the time range, so records whose keys were written again later are " +
+			"missing. The earliest time that can be answered is " + v.formatUnambiguous(u.EarliestEndMs, toFraction) + "."
+	case u.Flags&backfilled != 0:
+		return "Compaction may have removed records whose keys were written again with a timestamp before the time " +
+			"range. To see those keys, start the range earlier."
 	}
-	return "Compaction has passed the end of the time range, so records whose keys were written again later are " +
-		"missing. The earliest time that can be answered is " + v.formatUnambiguous(u.EarliestEndMs, toFraction) + "."
+	return ""
 }
 
 // deletedStartRemark explains that a time range begins before the oldest remaining record, or returns "".

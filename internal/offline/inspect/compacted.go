@@ -1,9 +1,10 @@
 package inspect
 
 import (
-	"cmp"
 	"fmt"
 	"iter"
+	"math"
+	"sync"
 	"time"
 
 	"tidemark/internal/human"
@@ -18,15 +19,26 @@ import (
 	"tidemark/vfs"
 )
 
+// CompactionCheck tells whether compaction has made the result of a search partial. [logsearch.Compaction.Check] has
+// the rule. The zero value is ready for use, also by several goroutines.
+//
 // A log directory and a Tidemark broker show how far the cleaner has come. For Kafka, a backup or a single partition's
-// directory, any gap in the offsets from the start of the range on counts, which is sometimes too cautious. If the
-// topic's cleanup.policy is unknown too, the command looks for gaps only up to 10,000 offsets past the range.
+// directory, any gap in the offsets from the start of the range on counts, which is sometimes too cautious.
+type CompactionCheck struct {
+	results sync.Map // *target.Omission by checkedRange, for commands that read a selection more than once
+}
 
-// CheckCompaction returns an omission if compaction has passed the end of a range, or else nil.
-// [logsearch.Compaction.Passed] has the rule.
-func CheckCompaction(fsys vfs.FS, t target.Target, settings *target.Settings, r Range,
+// checkedRange is everything that a verdict depends on, provided that the cleaner cannot move unnoticed.
+type checkedRange struct {
+	dir, name                       string
+	state                           logsearch.Compaction
+	from, to, earliest, latest, end int64
+}
+
+// Omission returns nil if the range is complete. It must be called after the partition was searched.
+func (c *CompactionCheck) Omission(fsys vfs.FS, t target.Target, settings *target.Settings, r Range,
 	zone *time.Location) (*target.Omission, error) {
-	if r.ToTime == nil && r.ToOffset == nil || t.Remote != nil || t.IsMetadata() { // a tiered topic is never compacted
+	if !r.Timed() && r.ToOffset == nil || t.Remote != nil || t.IsMetadata() { // a tiered topic is never compacted
 		return nil, nil
 	}
 	cfg, _ := settings.Topic(t)
@@ -39,43 +51,60 @@ func CheckCompaction(fsys vfs.FS, t target.Target, settings *target.Settings, r 
 		return nil, err
 	}
 	defer log.Close()
-	cleanedTo, err := state.Passed(scanSource{log}, r.Filter(log), log.EndOffset())
-	if err != nil || cleanedTo == 0 {
+	f := r.Filter(log)
+	key := checkedRange{t.Dir, t.Name(), state, f.From, f.To, f.Earliest, f.Latest, log.EndOffset()}
+	if known, ok := c.results.Load(key); ok {
+		return known.(*target.Omission), nil
+	}
+	verdict, err := state.Check(scanSource{log}, f, log.EndOffset())
+	if err != nil {
 		return nil, err
 	}
-	verb, advice := "has", fmt.Sprintf("the earliest --to with a complete result is offset %d", cleanedTo)
-	if state.CleanedTo < 0 {
-		verb = "may have"
-	}
-	if r.ToTime != nil {
-		largest, err := largestTimestampBefore(fsys, t, cfg, cleanedTo, CatOptions{})
-		if err != nil {
-			return nil, err
+	var x *target.Omission
+	switch {
+	case verdict.Backfill > 0:
+		x = new(t.OmitOffsets(target.Compacted, -1, verdict.Backfill, "offset %d has a timestamp before the range, so "+
+			"compaction may have removed records whose keys were written again with such a timestamp; to see those keys, "+
+			"pass an earlier time or an offset to --from", verdict.Backfill))
+	case verdict.PassedTo > 0:
+		verb, advice := "has", fmt.Sprintf("the earliest --to with a complete result is offset %d", verdict.PassedTo)
+		if state.CleanedTo < 0 {
+			verb = "may have"
 		}
-		advice = "the earliest time that can be answered is " + human.FormatTime(largest+1, zone)
+		if r.ToTime != nil {
+			largest, err := largestTimestampBefore(fsys, t, cfg, verdict.PassedTo, CatOptions{})
+			if err != nil {
+				return nil, err
+			}
+			advice = "the earliest time that can be answered is " + human.FormatTime(largest+1, zone)
+		}
+		x = new(t.OmitOffsets(target.Compacted, -1, verdict.PassedTo, "compaction %s passed the end of the range, so "+
+			"records whose keys were written again later are missing; %s", verb, advice))
 	}
-	return new(t.OmitOffsets(target.Compacted, -1, cleanedTo, "compaction %s passed the end of the range, so records "+
-		"whose keys were written again later are missing; %s", verb, advice)), nil
+	if x != nil || state.CleanedTo >= 0 || !isRunning(t) {
+		c.results.Store(key, x)
+	}
+	return x, nil
 }
 
 func compactionOf(fsys vfs.FS, t target.Target, cfg commitlog.Config, settings *target.Settings,
 ) (s logsearch.Compaction, err error) {
 	if leader, ok := t.Source.(Leader); ok {
 		if s.CleanedTo, err = leader.CleanedTo(); s.CleanedTo < 0 {
-			s.Compacts, s.PolicyKnown = leader.CleanupPolicy()
+			// The policy may be hidden or may have changed, but a search of Kafka has fetched the batches anyway.
+			compacts, policyKnown := leader.CleanupPolicy()
+			hasGaps, gapsKnown := leader.GapsRead()
+			s.Compacts, s.Known = compacts || hasGaps, policyKnown || gapsKnown
 		}
 		return s, err
 	}
-	s = logsearch.Compaction{CleanedTo: -1, Compacts: cfg.CleanupPolicy.Compact()}
-	_, inMetadata := settings.TopicID(t)
-	s.PolicyKnown = s.Compacts || inMetadata || t.Configs != nil
+	var offsets checkpoint.Offsets
 	if t.LogDir != "" && t.State == layout.Live && t.Configs == nil {
-		// A partition without an entry has not been compacted here, but a replica may have copied a compacted log. An
-		// unreadable checkpoint leaves the position unknown too.
-		offsets, _ := t.ReadCheckpoint(fsys, checkpoint.CleanerOffsetFile)
-		s.CleanedTo = cmp.Or(offsets[t.TopicPartition()], -1)
+		offsets, _ = t.ReadCheckpoint(fsys, checkpoint.CleanerOffsetFile) // an unreadable one leaves the position unknown
 	}
-	return s, nil
+	_, inMetadata := settings.TopicID(t)
+	return logsearch.ReplicaCompaction(offsets[t.TopicPartition()], cfg.CleanupPolicy.Compact(),
+		inMetadata || t.Configs != nil), nil
 }
 
 // scanSource is the [logsearch.Source] of a log that is opened for a scan. It skips corruption, which the search itself
@@ -111,11 +140,14 @@ func (s scanSource) First(f recordfilter.Filter) (int64, error) {
 	return first, err
 }
 
-// rangeOf returns the offsets and the earliest time of a filter.
+// rangeOf returns the offsets and the times of a filter.
 func rangeOf(f recordfilter.Filter) Range {
 	r := Range{FromOffset: &f.From, ToOffset: &f.To}
 	if f.Timed() {
 		r.FromTime = &f.Earliest
+	}
+	if f.Latest < math.MaxInt64 {
+		r.ToTime = new(f.Latest + 1)
 	}
 	return r
 }

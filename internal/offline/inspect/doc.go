@@ -5,7 +5,7 @@
 //   - [Find] and [List] read through package commitlog, so they return the same results as the broker.
 //   - [Cat], [Print] and [Extract] select records of the same log through package scan, and also accept a partition of
 //     a running cluster. [Sorter], [Newest], [LargestRecords], [Shares] and [Lateness] combine the results of several
-//     partitions. [CheckCompaction] tells whether compaction has made a result partial.
+//     partitions. [CompactionCheck] tells whether compaction has made a result partial.
 //   - [ComputeStatistics] (statistics) and [Transactions] read the valid batches through package rawlog.
 //   - [Diff] compares two copies of a partition, and [ReadGroups] reads the positions of consumer groups.
 //   - [ReadProfile] samples a log for "tidemark why".

@@ -22,6 +22,8 @@ type Leader interface {
 	CleanupPolicy() (compacts, known bool)
 	// CleanedTo returns the first offset that the cleaner has not seen, or -1 if the leader cannot tell.
 	CleanedTo() (int64, error)
+	// GapsRead reports whether the reads so far have met an offset without a record, if they would have noticed one.
+	GapsRead() (found, known bool)
 	// UpdateStable raises the last stable offset in [scan.Info] to the current one, but not past the end.
 	UpdateStable() error
 	// CheckMarker is [logsearch.CheckMarker].

@@ -14,9 +14,6 @@ import (
 	"tidemark/vfs"
 )
 
-// With read_uncommitted, the records of an open transaction are not marked as aborted. In a running cluster, aborted
-// records that follow the start of an open transaction may lack the mark too.
-
 // outcomeReader finds the outcome of transactional batches in the files of a partition.
 //
 // A batch is decided by the next marker of its producer. The transaction index is consulted only where the log is

@@ -41,8 +41,8 @@ type Query struct {
 	filter.Filter // its offsets are not empty, and within those of Info
 	// Committed makes the source drop the batches of aborted transactions. To is then at most the last stable offset.
 	Committed bool
-	// Aborted, unless nil, receives each aborted batch before it is emitted. It may miss those from the last stable
-	// offset on.
+	// Aborted, unless nil, receives each aborted batch before it is emitted. A transaction that is open at the end in
+	// Info does not count as aborted.
 	Aborted *AbortedBatches
 	// Compaction during the read can remove a record in favor of one past the end in Info. If that may have happened, the
 	// source also reads from that end to the current one, but not past ContinueTo. With Contiguous, it continues at To.

@@ -2,11 +2,12 @@ package clusterlog
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tidemark/internal/storage/format/batchlog"
 	"tidemark/internal/storage/segment"
 	"tidemark/record"
 )
@@ -59,9 +60,7 @@ func (s *stream) fetchWithAborts(q fetchQuery, indexed bool) (fetched, error) {
 		}
 	}
 	q.committed = false
-	f, err := s.fetch(q)
-	f.AbortedTransactions = abortsIn(f.RecordBatches)
-	return f, err
+	return s.fetch(q)
 }
 
 // hasTransaction reads only the headers, so that a scan computes each checksum once.
@@ -75,17 +74,76 @@ func hasTransaction(batches []byte) bool {
 	}
 }
 
-// abortsIn returns the aborted transactions whose markers are among the batches.
-func abortsIn(batches []byte) (aborts []kmsg.FetchResponseTopicPartitionAbortedTransaction) {
-	starts := map[int64]int64{} // the offset after the previous marker of each producer
-	for b, err := range batchlog.Split(batches) {
-		if h := b.Header; err == nil && h.IsControl() {
-			if aborted, _ := segment.IsAbort(h, func() ([]byte, error) { return b.Bytes, nil }); aborted {
-				aborts = append(aborts, kmsg.FetchResponseTopicPartitionAbortedTransaction{ProducerID: h.ProducerID,
-					FirstOffset: starts[h.ProducerID]})
-			}
-			starts[h.ProducerID] = h.NextOffset()
-		}
+// markersAhead holds the transaction markers between the position of a stream and the offset next.
+type markersAhead struct {
+	next       int64
+	byProducer map[int64][]txnMarker // in log order
+}
+
+type txnMarker struct {
+	offset int64
+	aborts bool
+}
+
+// endsInAbort is for a transactional batch past the last stable offset, where the broker lists no aborts. It looks for
+// the producer's next marker, first in the rest of the response and then up to the end of the snapshot. The calls must
+// be in log order.
+func (s *stream) endsInAbort(h *record.Header, rest []byte) (bool, error) {
+	m := &s.markers
+	if m.next <= h.LastOffset {
+		*m = markersAhead{next: h.NextOffset(), byProducer: map[int64][]txnMarker{}}
 	}
-	return aborts
+	for size := int64(minFetchBytes); ; {
+		markers := m.byProducer[h.ProducerID]
+		for len(markers) > 0 && markers[0].offset < h.BaseOffset {
+			markers = markers[1:]
+		}
+		m.byProducer[h.ProducerID] = markers
+		if len(markers) > 0 || m.next >= s.info.End {
+			return len(markers) > 0 && markers[0].aborts, nil
+		}
+		from, needsFetch := m.next, rest == nil
+		if needsFetch {
+			f, err := s.fetch(fetchQuery{offset: from, readEnd: s.info.End, maxBytes: size, mayGrow: true})
+			if err != nil || len(f.RecordBatches) == 0 {
+				return false, err
+			}
+			rest, size = f.RecordBatches, min(4*size, usualMaxBatchBytes)
+		}
+		if err := m.add(rest); err != nil {
+			return false, err
+		}
+		if needsFetch && m.next == from {
+			return false, fmt.Errorf("cannot find the end of a transaction: no valid batch at offset %d", from)
+		}
+		rest = nil
+	}
+}
+
+// add takes the markers from the batches that follow those so far. It verifies only the checksums of markers, so that a
+// corrupt data batch does not end the read.
+func (m *markersAhead) add(batches []byte) error {
+	for {
+		h, batch, rest, err := record.NextEntry(batches)
+		if err != nil {
+			return nil // the next fetch begins with this batch
+		}
+		if h.IsControl() && h.BaseOffset >= m.next {
+			if !record.ValidCRC(batch) {
+				return fmt.Errorf("the transaction marker at offset %d: %w", h.BaseOffset, kerr.CorruptMessage)
+			}
+			aborts, _ := segment.IsAbort(h, func() ([]byte, error) { return batch, nil })
+			m.byProducer[h.ProducerID] = append(m.byProducer[h.ProducerID], txnMarker{h.BaseOffset, aborts})
+		}
+		m.next, batches = max(m.next, h.NextOffset()), rest
+	}
+}
+
+// isAborted reports whether an accepted batch of a response is aborted, given the verdict of its [AbortFilter].
+func (s *stream) isAborted(h *record.Header, listed bool, rest []byte) (bool, error) {
+	if listed || s.query.Aborted == nil || s.query.Committed || !h.IsTransactional() || h.IsControl() ||
+		h.BaseOffset < s.info.Stable {
+		return listed, nil
+	}
+	return s.endsInAbort(h, rest)
 }

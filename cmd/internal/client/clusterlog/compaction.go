@@ -33,6 +33,23 @@ func gapsAt(offset int64, h *record.Header) gaps {
 	return noGaps
 }
 
+func (s *stream) noteGaps(found gaps) {
+	s.gaps = max(s.gaps, found)
+	switch found {
+	case someGaps:
+		s.sawGap.Store(true)
+	case unknownGaps:
+		s.mayMissGaps.Store(true)
+	}
+}
+
+// GapsRead reports whether the reads so far have met an offset without a record. If they have not, known says that each
+// of them has examined all batches from its first record on.
+func (p *Partition) GapsRead() (found, known bool) {
+	found = p.sawGap.Load()
+	return found, found || !p.mayMissGaps.Load()
+}
+
 const (
 	maxContinuations = 6
 	// Only a pass without indexes can show that it has no gaps. Earlier ones with indexes keep it short.

@@ -22,6 +22,8 @@ type Partition struct {
 	failure atomic.Pointer[error] // if set, only resumable reads send requests
 
 	transactional atomic.Bool // a scan has seen a transaction
+	sawGap        atomic.Bool // a scan has seen an offset without a record
+	mayMissGaps   atomic.Bool // a scan has used the leader's indexes, or could not count the records of a batch
 
 	// These fields are guarded by readAhead.mu.
 	early     *stream // started before its Read

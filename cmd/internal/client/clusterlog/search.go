@@ -41,7 +41,7 @@ func (s *stream) search() error {
 		case errors.Is(err, kerr.OffsetOutOfRange):
 			err = s.skipOutOfRange(q.From)
 		case err == nil:
-			s.gaps = max(s.gaps, unknownGaps)
+			s.noteGaps(unknownGaps)
 			s.remoteRanges = found.Remote
 			if err = s.readRanges(found.Ranges); err == nil {
 				s.advance(result{next: found.NextOffset})
@@ -178,7 +178,11 @@ func (s *stream) accept(f *rangeFetch) error {
 		}
 		first, end = min(first, b.Header.BaseOffset), b.Header.NextOffset()
 		f.wholeBytes += int64(len(b.Bytes))
-		if isAborted := aborted.Aborted(&b.Header); s.acceptBatch(r.next, &b.Header) && !(isAborted && f.committed) {
+		if listed := aborted.Aborted(&b.Header); s.acceptBatch(r.next, &b.Header) && !(listed && f.committed) {
+			isAborted, err := s.isAborted(&b.Header, listed, f.RecordBatches[f.wholeBytes:])
+			if err != nil {
+				return err
+			}
 			r.batches = append(r.batches, b.Bytes...) // in place
 			if isAborted {
 				r.aborted = append(r.aborted, b.Header.BaseOffset)
@@ -199,7 +203,7 @@ func (s *stream) acceptBatch(next int64, h *record.Header) bool {
 	if h.NextOffset() <= max(next, s.batchEnd) || next >= s.end {
 		return false
 	}
-	s.gaps = max(s.gaps, gapsAt(next, h))
+	s.noteGaps(gapsAt(next, h))
 	if h.Count >= 0 && h.BaseOffset >= s.end {
 		return false
 	}

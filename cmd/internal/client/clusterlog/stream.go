@@ -28,6 +28,7 @@ type stream struct {
 	held           []result // not sent yet
 	allowance      int64    // the bytes that the stream may still fetch before it is claimed
 	fetchBytes     int64    // the size of the next fetch afterwards
+	markers        markersAhead
 }
 
 type result struct {

@@ -30,6 +30,10 @@ type selection struct {
 	registry *schemas.Registry // nil without --decode
 	keys     keySearch
 
+	compaction inspect.CompactionCheck
+	// atLimit reports whether the subcommand has as many records as the user has asked for. It may be nil.
+	atLimit func() bool
+
 	undecoded map[string]target.Omission // by directory; the counts are final only when a search ends
 }
 
@@ -176,10 +180,14 @@ func (s *selection) eachPlanned(what string, targets []target.Target, newPlan fu
 	return cmp.Or(err, s.registry.Err())
 }
 
-// omitCompacted reports the partitions in which compaction has passed the end of the range.
+// omitCompacted reports the partitions in which compaction may have removed keys from the range.
 func (s *selection) omitCompacted(targets []target.Target) {
+	// Only a backfill affects a range without an end. Looking for one could read much more than a search with a limit.
+	if s.wanted.ToTime == nil && s.wanted.ToOffset == nil && s.atLimit != nil && s.atLimit() {
+		return
+	}
 	found := inspect.LookUpEach(targets, func(t target.Target) *target.Omission {
-		x, err := inspect.CheckCompaction(s.FS, t, s.settings, s.wanted.Range, s.zone)
+		x, err := s.compaction.Omission(s.FS, t, s.settings, s.wanted.Range, s.zone)
 		if err != nil {
 			return new(t.OmitOffsets(target.Compacted, -1, -1, "cannot tell whether compaction has passed the range: %v", err))
 		}

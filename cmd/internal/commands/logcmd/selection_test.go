@@ -8,12 +8,14 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -283,6 +285,86 @@ func TestRangeThatCompactionHasPassedIsPartial(t *testing.T) {
 	check(" --zone UTC --bootstrap-server "+b.Addr(), 50)
 	hideFindRanges(b)
 	check(" --zone UTC --bootstrap-server "+b.Addr(), 60)
+}
+
+// compactedNode has one partition of the topic customers, in which the cleaner has seen all records. Each record is
+// given as its key, an @ and its time in seconds.
+func compactedNode(t *testing.T, policy string, records ...string) searchNode {
+	n := searchNode{t, t.TempDir()}
+	b := n.start()
+	must.Succeed(t, b.CreateTopic(t.Context(), "customers", 1, map[string]string{"cleanup.policy": policy}), b.Close())
+	l := n.openLog(kafka.TopicPartition{Topic: "customers"}, 1<<20)
+	for _, text := range records {
+		key, second, _ := strings.Cut(text, "@")
+		l.append(0, record.None, record.Record{Key: []byte(key), Value: []byte("v"),
+			Timestamp: searchEpoch + 1000*must.Value(strconv.ParseInt(second, 10, 64))})
+	}
+	l.rollAndIndex()
+	l.compact()
+	must.Succeed(t, l.log.Close())
+	return n
+}
+
+func TestRangeThatABackfillMayHaveReplacedIsPartial(t *testing.T) {
+	for records, partial := range map[string]bool{
+		"a@1 b@20 c@21 d@22 c@2 e@23":    true,
+		"a@1 c@20 b@21 c@2":              true,
+		"a@1 b@20 x@2 c@21 d@22 c@3":     true,
+		"a@1 b@20 c@21 d@2":              false, // nothing is missing
+		"a@1 b@20 x@2 c@21 c@22":         false, // a record replaces only earlier ones
+		"a@1 a@2 x@3 b@20 c@21 d@4 e@22": false, // the gap is before the range
+		"a@1 a@2 b@20 c@21 b@22 c@23":    false,
+	} {
+		n := compactedNode(t, "compact", strings.Fields(records)...)
+		check := func(source string) {
+			from := fmt.Sprint("cat --topic customers --from ", searchEpoch+10_000, " ", source)
+			for _, command := range []string{from, fmt.Sprint(from, " --to ", searchEpoch+60_000), from + " --limit 9"} {
+				if partial {
+					expectOmitted(t, "compacted", "has a timestamp before the range", command)
+				} else {
+					expectComplete(t, command)
+				}
+			}
+			expectComplete(t, from+" --limit 1")
+			expectComplete(t, "cat --topic customers --from 0 "+source)
+		}
+		check(n.dir)
+		alone := t.TempDir() + "/customers-0"
+		must.Succeed(t, os.CopyFS(alone, os.DirFS(n.dir+"/customers-0")))
+		check(alone)
+		b := n.start()
+		check("--bootstrap-server " + b.Addr())
+		hideFindRanges(b)
+		check("--bootstrap-server " + b.Addr())
+	}
+}
+
+// Kafka does not tell how far the cleaner has come, and the topic's policy is no longer compact.
+func TestCompactedRangeIsPartialAfterAChangeOfThePolicy(t *testing.T) {
+	b := compactedNode(t, "delete", "x@0", "a@1", "b@2", "c@3", "b@4", "d@5", "e@6").start()
+	hideFindRanges(b)
+	command := "cat --topic customers --bootstrap-server " + b.Addr()
+	seconds := func(from, to int64) string {
+		return fmt.Sprint(command, " --from ", searchEpoch+1000*from, " --to ", searchEpoch+1000*to)
+	}
+	for _, partial := range []string{command + " --to 4", seconds(0, 4), seconds(2, 3)} {
+		expectOmitted(t, "compacted", "may have passed", partial)
+	}
+	for _, complete := range []string{command, command + " --to 2", command + " --from 3 --to 5", seconds(4, 6)} {
+		expectComplete(t, complete)
+	}
+}
+
+func TestGapFarPastTheRangeCountsOnKafkaIfThePolicyIsUnknown(t *testing.T) {
+	records := []string{"a@1"}
+	for i := range 10_100 {
+		records = append(records, fmt.Sprint(i, "@20"))
+	}
+	b := compactedNode(t, "compact", append(records, "late@2", "late@21")...).start()
+	hideFindRanges(b)
+	b.Inject(kmsg.DescribeConfigs, tidemarktest.Fault{Err: kerr.TopicAuthorizationFailed})
+	expectOmitted(t, "compacted", "may have passed",
+		fmt.Sprint("cat --topic customers --bootstrap-server ", b.Addr(), " --to ", searchEpoch+10_000))
 }
 
 func TestCompactedRangeBeforeAMarkerIsPartial(t *testing.T) {

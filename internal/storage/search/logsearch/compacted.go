@@ -11,7 +11,7 @@ import (
 	"tidemark/record"
 )
 
-// Source is a log as [Compaction.Passed] reads it: an open log, or files or a cluster that package scan reads.
+// Source is a log as [Compaction.Check] reads it: an open log, or files or a cluster that package scan reads.
 type Source interface {
 	// Batches yields the headers of the batches that overlap the offsets [from, to). An error ends the iteration. A nil
 	// header without an error stands for corruption that the source has skipped.
@@ -22,56 +22,115 @@ type Source interface {
 
 // Compaction is what is known about the compaction of a log without reading it.
 type Compaction struct {
-	// CleanedTo is the first offset that the cleaner has not seen, or -1 if that is unknown. It is unknown on a replica
-	// that has never been cleaned, because that replica may have copied a compacted log.
+	// CleanedTo is the first offset that the cleaner has not seen, or -1 if that is unknown.
 	CleanedTo int64
-	// Compacts means that the topic's cleanup policy includes compaction. It is valid only if PolicyKnown is set.
-	Compacts, PolicyKnown bool
+	// Compacts means that the log is compacted, by its cleanup policy or other evidence. It is valid only if Known is set.
+	Compacts, Known bool
+}
+
+// ReplicaCompaction returns the compaction of a replica with an entry in the cleaner's checkpoint, or 0 for none. A
+// replica that has never been cleaned may have copied a compacted log, unless the topic's policy rules that out.
+func ReplicaCompaction(checkpointed int64, compacts, policyKnown bool) Compaction {
+	c := Compaction{CleanedTo: checkpointed, Compacts: compacts, Known: compacts || policyKnown}
+	if checkpointed == 0 && (c.Compacts || !c.Known) {
+		c.CleanedTo = -1
+	}
+	return c
 }
 
 // Possible reports whether the log may have been compacted.
-func (c Compaction) Possible() bool {
-	return c.CleanedTo > 0 || c.CleanedTo < 0 && (c.Compacts || !c.PolicyKnown)
+func (c Compaction) Possible() bool { return c.CleanedTo != 0 }
+
+// A Verdict says why a range may lack some of its keys. At most one reason is set, and none if the range is complete.
+type Verdict struct {
+	// PassedTo is the offset up to which the log may be compacted, if that is past the end of the range.
+	PassedTo int64
+	// Backfill is the offset of a record that is older than the range, but may have replaced a record in it.
+	Backfill int64
 }
 
-// gapSearchOffsets limits the search for a gap past the end of a range, if the topic may not be compacted at all.
+// gapSearchOffsets limits the search for a gap past the first record that may have replaced another, if the log may not
+// be compacted at all. No index counts records, so a search without a limit would read the rest of any ordinary log.
 const gapSearchOffsets = 10_000
 
-// Passed returns the offset up to which a log may be compacted, if compaction has passed the end of a range. Records
-// after the range may then have replaced records in it. Otherwise it returns 0. The range consists of the offsets and
-// times of r, and the log ends at the offset end. A range that reaches the end of the log still has every key.
+// Check tells whether compaction may have removed a record of a range in favor of one outside it. The range consists of
+// the offsets and times of r, and the log ends at the offset end.
 //
-// The cleaner's position decides. Where that is unknown, a gap in the offsets counts as evidence.
-func (c Compaction) Passed(log Source, r filter.Filter, end int64) (cleanedTo int64, err error) {
-	cleanedTo = c.CleanedTo
-	if cleanedTo < 0 || cleanedTo > end {
-		cleanedTo = end
+// The cleaner's position decides whether compaction has passed the end of the range. Where that position is unknown,
+// and for a backfill, a gap in the offsets counts as evidence. The time of a removed record is lost, so a gap counts
+// only from the last record before the range on. Otherwise no time range of a compacted log would be complete.
+func (c Compaction) Check(log Source, r filter.Filter, end int64) (v Verdict, err error) {
+	if c.CleanedTo >= 0 {
+		end = min(end, c.CleanedTo)
 	}
-	after := min(r.To, cleanedTo) // becomes the offset of the first record after the range
-	if !c.Possible() || r.From >= after {
+	r.To = min(r.To, end)
+	if r.From >= r.To {
+		return v, nil
+	}
+	first := r.From
+	if r.Earliest > math.MinInt64 {
+		if first, err = firstAt(log, r.Earliest, r.From, r.To); err != nil || first >= end {
+			return v, err
+		}
+	}
+	if c.CleanedTo < 0 && c.Known && !c.Compacts {
+		// The policy may have changed. The search has seen no gap from its first record on, so only one before it is left.
+		if first == r.From {
+			return v, nil
+		}
+		if gap, err := gapInRange(log, r, first, first+1); err != nil || gap < 0 {
+			return v, err
+		}
+	}
+	after := r.To // becomes the offset of the first record after the range
+	if r.Latest < math.MaxInt64 {
+		if after, err = firstAt(log, r.Latest+1, first, r.To); err != nil {
+			return v, err
+		}
+	}
+	if after >= end {
+		v.Backfill, err = c.findBackfill(log, r, first, end)
+		return v, err
+	}
+	if c.CleanedTo < 0 {
+		if gap, err := gapInRange(log, r, first, c.gapSearchEnd(after, end)); err != nil || gap < 0 {
+			return v, err
+		}
+	}
+	return Verdict{PassedTo: end}, nil
+}
+
+// gapSearchEnd returns how far to look for a gap, given the first record that may have replaced another.
+func (c Compaction) gapSearchEnd(replacement, end int64) int64 {
+	if c.CleanedTo < 0 && !c.Known {
+		return min(end, replacement+gapSearchOffsets)
+	}
+	return end
+}
+
+// findBackfill returns the offset of a record that is older than a range, and follows both its first record and a gap.
+// It returns 0 if there is none. It begins with the timestamps, because the indexes usually rule out such a record.
+func (c Compaction) findBackfill(log Source, r filter.Filter, first, end int64) (int64, error) {
+	if r.Earliest == math.MinInt64 {
 		return 0, nil
 	}
-	if r.Latest < math.MaxInt64 {
-		after, err = firstAt(log, r.Latest+1, r.From, after)
-	}
-	if err != nil || after >= cleanedTo {
+	older := filter.Offsets(first, end)
+	older.Latest = r.Earliest - 1
+	offset, err := log.First(older)
+	if err != nil || offset >= end {
 		return 0, err
 	}
-	if c.CleanedTo >= 0 {
-		return cleanedTo, nil
-	}
-	from, err := lastOffsetBefore(log, r, after) // the first records of the range may be gone
-	if err != nil {
+	gap, err := gapInRange(log, r, first, c.gapSearchEnd(offset, end))
+	if err != nil || gap < 0 {
 		return 0, err
 	}
-	to := cleanedTo
-	if !c.PolicyKnown {
-		to = min(to, after+gapSearchOffsets)
+	if gap > offset {
+		older.From = gap
+		if offset, err = log.First(older); err != nil || offset >= end {
+			return 0, err
+		}
 	}
-	if found, err := hasGap(log, from, to); err != nil || !found {
-		return 0, err
-	}
-	return cleanedTo, nil
+	return offset, nil
 }
 
 // firstAt returns the offset of the first data record in [from, to) with a timestamp at or after ms, or else to.
@@ -81,15 +140,18 @@ func firstAt(log Source, ms, from, to int64) (int64, error) {
 	return log.First(f)
 }
 
-// lastOffsetBefore returns the last offset of the data batch that precedes the first record of a range, or else r.From.
-// It examines only the offsets below to.
-func lastOffsetBefore(log Source, r filter.Filter, to int64) (_ int64, err error) {
-	if r.Earliest == math.MinInt64 {
-		return r.From, nil
+// gapInRange is like firstGap, from the data batch before the first record of a range on. That covers the case that
+// the first records of the range are gone.
+func gapInRange(log Source, r filter.Filter, first, to int64) (int64, error) {
+	from, err := lastOffsetBefore(log, r, first)
+	if err != nil {
+		return -1, err
 	}
-	if to, err = firstAt(log, r.Earliest, r.From, to); err != nil {
-		return 0, err
-	}
+	return firstGap(log, from, to)
+}
+
+// lastOffsetBefore returns the last offset of a data batch in [r.From, to), or else r.From.
+func lastOffsetBefore(log Source, r filter.Filter, to int64) (int64, error) {
 	for size := int64(1); r.From < to; size *= 16 {
 		start, last := max(r.From, to-size), int64(-1)
 		for h, err := range log.Batches(start, to) {
@@ -108,28 +170,29 @@ func lastOffsetBefore(log Source, r filter.Filter, to int64) (_ int64, err error
 	return r.From, nil
 }
 
-// hasGap reports whether one of the offsets [from, to) has no record.
-func hasGap(log Source, from, to int64) (bool, error) {
+// firstGap returns the first of the offsets [from, to) that may have no record, or -1. For a gap inside a batch, that
+// is where the batch begins.
+func firstGap(log Source, from, to int64) (int64, error) {
 	next := from
 	for h, err := range log.Batches(from, to) {
 		switch {
 		case err != nil:
-			return false, err
+			return -1, err
 		case h == nil:
-			next = to // the skipped offsets are no gap
+			next = math.MaxInt64 // the skipped offsets are no gap
 		case h.Count >= 0 && (h.BaseOffset > next || h.Count <= h.LastOffsetDelta()):
-			return true, nil
+			return max(from, min(next, h.BaseOffset)), nil
 		default:
 			next = h.NextOffset()
 		}
 	}
-	return false, nil
+	return -1, nil
 }
 
 // LargestTimestamp returns the largest timestamp of the records below an offset, or -1. It calls read, which must pass
 // the timestamp of each data record that matches a filter to visit.
 //
-// After [Compaction.Passed], a range is complete if it includes the largest timestamp below the returned offset.
+// Compaction has not passed the end of a range that includes the largest timestamp below [Verdict.PassedTo].
 func LargestTimestamp(end int64, read func(f filter.Filter, visit func(ms int64)) error) (int64, error) {
 	// The last records usually have the largest timestamp, which lets the indexes skip the others.
 	const lastOffsets = 64
@@ -144,24 +207,24 @@ func LargestTimestamp(end int64, read func(f filter.Filter, visit func(ms int64)
 	return largest, err
 }
 
-// EarliestCompleteEnd applies [Compaction.Passed] to an open log. If compaction has passed the range, it returns the
-// earliest time at which a range can end and still have a record for each of its keys. Otherwise it returns 0.
+// CheckLog applies [Compaction.Check] to an open log. If compaction has passed the end of the range, it also returns
+// the earliest time at which a range can end and still have a record for each of its keys.
 //
 // Corruption is an error, unless nothing suggests that the log is compacted at all.
-func (c Compaction) EarliestCompleteEnd(ctx context.Context, log *commitlog.Reader, r filter.Filter, end int64,
-) (ms int64, _ error) {
-	source := openLog{ctx: ctx, log: log, skipsCorruption: c.CleanedTo < 0 && !c.PolicyKnown}
-	cleanedTo, err := c.Passed(source, r, end)
-	if err != nil || cleanedTo == 0 {
-		return 0, err
+func (c Compaction) CheckLog(ctx context.Context, log *commitlog.Reader, r filter.Filter, end int64,
+) (_ Verdict, earliestEndMs int64, _ error) {
+	source := openLog{ctx: ctx, log: log, skipsCorruption: c.CleanedTo < 0 && !c.Known}
+	v, err := c.Check(source, r, end)
+	if err != nil || v.PassedTo == 0 {
+		return v, 0, err
 	}
-	largest, err := LargestTimestamp(cleanedTo, func(f filter.Filter, visit func(int64)) error {
+	largest, err := LargestTimestamp(v.PassedTo, func(f filter.Filter, visit func(int64)) error {
 		return source.search(f, func(_ *commitlog.Batch, r *record.Record) bool {
 			visit(r.Timestamp)
 			return true
 		})
 	})
-	return largest + 1, err
+	return v, largest + 1, err
 }
 
 // openLog is the [Source] of an open log.
