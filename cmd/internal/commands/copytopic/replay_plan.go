@@ -91,8 +91,8 @@ func replayID(selection, target, again string) int64 {
 		hashBits(again, againBits)
 }
 
-// setProducer chooses an id that no earlier plan has written with. A broker remembers a producer even after its records
-// are deleted, and would take the first batches for retries.
+// setProducer chooses the id of a first plan. It differs from that of an earlier replay whose groups were deleted,
+// because a broker remembers a producer even after its records are gone, and would take the first batches for retries.
 func (p *replayPlan) setProducer(replayID int64) {
 	p.ProducerID = replayID<<startBits | hashBits(p.TargetStarts, startBits)
 }
@@ -135,8 +135,9 @@ func (r *Replay) newPlan() {
 	for i, offsets := range r.target.offsets {
 		r.plan.TargetStarts[i] = offsets.end
 	}
-	r.plan.setProducer(replayID(s.Identity, r.target.name, r.options.Again))
-	if r.previous != nil {
+	if r.previous == nil {
+		r.plan.setProducer(replayID(s.Identity, r.target.name, r.options.Again))
+	} else {
 		r.plan.follow(r.previous.plan)
 	}
 	r.startPartitions()
