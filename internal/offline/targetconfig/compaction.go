@@ -2,6 +2,7 @@ package targetconfig
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 )
 
@@ -43,14 +44,18 @@ func (t Topic) delayCompaction(r Records) (changes Changes) {
 	const harm, defaultTombstoneMs = "may remove older values that the source keeps", "86400000"
 	source := t.Source.Configs
 	maxLag := t.change(maxLagKey, cmp.Or(source[maxLagKey], unlimited), "")
-	if r.Compactable && t.compactsSooner(minLagKey) {
-		changes = append(changes, t.change(minLagKey, source[minLagKey], harm))
+	minLag := source.Number(minLagKey)
+	if r.CompactsEarly {
+		minLag, maxLag.New = math.MaxInt64, unlimited
+	}
+	if r.Compactable && (r.CompactsEarly || t.compactsSooner(minLagKey)) {
+		changes = append(changes, t.change(minLagKey, fmt.Sprint(minLag), harm))
 	}
 	switch overdueMs := t.Now.Add(gracePeriod).UnixMilli() - r.oldestMs; {
 	case r.Compactable && t.compactsSooner(maxLagKey) && r.timed && t.Configs.Below(maxLagKey, overdueMs):
 		maxLag.Harm = harm
 		changes = append(changes, maxLag)
-	case len(changes) > 0 && t.Configs.Below(maxLagKey, source.Number(minLagKey)): // brokers would reject that
+	case len(changes) > 0 && t.Configs.Below(maxLagKey, minLag): // brokers would reject that
 		changes = append(changes, maxLag)
 	}
 	if r.Tombstones && t.dropsTombstones() {

@@ -122,10 +122,12 @@ func TestFixKeepsTheRecordsOfACompactedTarget(t *testing.T) {
 }
 
 // An ordinary source starts anywhere within a segment's span before the limit, and its copy is decided without reading
-// past the overdue records.
+// past the overdue records. A source that starts more than an hour earlier has a reason to keep them that its copy
+// lacks.
 func TestOrdinaryOverdueRecords(t *testing.T) {
 	t.Parallel()
-	for _, segments := range []string{"segment.ms=604800000", "segment.ms=86400000", "segment.bytes=1000"} {
+	for segments, span := range map[string]time.Duration{"segment.ms=604800000": 7 * day, "segment.ms=86400000": day,
+		"segment.bytes=1000": 90 * time.Minute} {
 		c := configs(segments)
 		topic := targetconfig.Topic{Configs: c, Source: targetconfig.Source{Configs: c}, Now: now}
 		for oldest := 7 * day; oldest < 15*day; oldest += 50 * time.Minute {
@@ -136,7 +138,7 @@ func TestOrdinaryOverdueRecords(t *testing.T) {
 				o.AddStored(now.Add(-age).UnixMilli(), 100)
 				o.AddCopied(now.Add(-age).UnixMilli(), 100)
 			}
-			if o.ExpiresEarly() || age < 7*day-time.Hour {
+			if outlasts := oldest > 7*day+span+time.Hour; o.ExpiresEarly() != outlasts || age < 7*day-time.Hour {
 				t.Fatalf("%s, %v old: refused: %t, read up to an age of %v", segments, oldest, o.ExpiresEarly(), age)
 			}
 		}

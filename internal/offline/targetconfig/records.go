@@ -17,6 +17,8 @@ type Records struct {
 	Tombstones  bool
 	// ExpiresEarly means that retention.ms would at once delete records that the source keeps, as [Overdue] has found.
 	ExpiresEarly bool
+	// CompactsEarly means that min.compaction.lag.ms protects records only in the source. See [Topic.PastLag].
+	CompactsEarly bool
 	// Displaces means that a partition already has more bytes than [Topic.RoomBeside] leaves for them.
 	Displaces bool
 
@@ -52,6 +54,7 @@ func (r *Records) Merge(other Records) {
 	r.Compactable = r.Compactable || other.Compactable
 	r.Tombstones = r.Tombstones || other.Tombstones
 	r.ExpiresEarly = r.ExpiresEarly || other.ExpiresEarly
+	r.CompactsEarly = r.CompactsEarly || other.CompactsEarly
 	r.Displaces = r.Displaces || other.Displaces
 	if !other.timed {
 		return

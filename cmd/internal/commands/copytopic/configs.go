@@ -114,7 +114,13 @@ const maxParallelSurveys = 8
 // surveySource includes the records that an earlier run has copied, because the target must keep them too.
 func (c *copier) surveySource(ctx context.Context, target targetconfig.Topic) (all targetconfig.Records, err error) {
 	needs := target.Needs()
-	tooNew, err := c.source.partitionsAfter(ctx, needs.AfterMs)
+	var tooNew, withinLag map[int32]int64
+	if needs.AfterMs < math.MaxInt64 {
+		tooNew, err = c.source.offsetsFrom(ctx, needs.AfterMs+1)
+	}
+	if pastLag := target.PastLag(); pastLag != nil && err == nil {
+		withinLag, err = c.source.offsetsFrom(ctx, pastLag.KeptMs())
+	}
 	if err != nil {
 		return all, fmt.Errorf("read topic %s at %s: %w", c.topic, c.from, err)
 	}
@@ -126,24 +132,32 @@ func (c *copier) surveySource(ctx context.Context, target targetconfig.Topic) (a
 	err = parallel.For(maxParallelSurveys, len(c.partitions), func(i int) error {
 		p := c.partitions[i]
 		s, offsets := &survey{needs: needs, keys: map[uint64]bool{}}, offsetRange{p.first, p.end}
-		s.needs.Timestamps = needs.Timestamps || tooNew[p.id]
-		if s.done() || offsets.empty() {
+		_, hasTooNew := tooNew[p.id]
+		s.needs.Timestamps = needs.Timestamps || hasTooNew
+		protectedFrom, isProtected := withinLag[p.id]
+		if s.done() && !isProtected || offsets.empty() {
 			return nil
 		}
 		log, err := reader.open(p.id, offsets)
 		if err != nil {
 			return err
 		}
+		if isProtected {
+			pastLag := target.PastLag()
+			err = p.addBatches(log, max(protectedFrom, p.first), pastLag)
+			s.records.CompactsEarly = pastLag.ExpiresEarly()
+			s.needs.Keys = needs.Keys || s.records.CompactsEarly
+		}
 		q := queryFor(offsets)
 		q.Committed = !p.Uncommitted
-		err = s.read(log, q, &batcher{offsets: offsets, starts: p.starts, maxBytes: c.maxBytes, sizes: pipelinedSizes})
+		if !s.done() && (err == nil || endsCopy(err)) {
+			err = s.read(log, q, &batcher{offsets: offsets, starts: p.starts, maxBytes: c.maxBytes, sizes: pipelinedSizes})
+		}
 		if overdue := target.Overdue(s.records); overdue != nil && err == nil {
 			err = c.readOverdue(ctx, log, p, overdue)
 			s.records.ExpiresEarly = overdue.ExpiresEarly()
 		}
-		// The copy ends at the same offset, and says how to go on.
-		if err != nil && !errors.Is(err, kerr.CorruptMessage) && !errors.Is(err, clusterlog.ErrNoRecords) &&
-			!errors.Is(err, clusterlog.ErrPossibleGap) {
+		if err != nil && !endsCopy(err) {
 			return fmt.Errorf("read %s-%d at %s: %w", c.topic, p.id, c.from, err)
 		}
 		if p.Records == 0 { // otherwise the first run has decided
@@ -159,16 +173,21 @@ func (c *copier) surveySource(ctx context.Context, target targetconfig.Topic) (a
 	return all, err
 }
 
-// partitionsAfter finds the partitions that have a timestamp after ms.
-func (t *topic) partitionsAfter(ctx context.Context, ms int64) (map[int32]bool, error) {
-	found := map[int32]bool{}
-	if ms == math.MaxInt64 {
-		return found, nil
-	}
+// endsCopy reports whether the copy will stop at the same error of the source, and say how to go on.
+func endsCopy(err error) bool {
+	return errors.Is(err, kerr.CorruptMessage) || errors.Is(err, clusterlog.ErrNoRecords) ||
+		errors.Is(err, clusterlog.ErrPossibleGap)
+}
+
+// offsetsFrom returns the first offset with a timestamp of at least ms, for the partitions that have one.
+func (t *topic) offsetsFrom(ctx context.Context, ms int64) (map[int32]int64, error) {
+	found := map[int32]int64{}
 	return found, t.retry(ctx, func() error {
-		listed, err := t.calls().ListOffsetsAfterMilli(ctx, ms+1, t.name)
+		listed, err := t.calls().ListOffsetsAfterMilli(ctx, max(ms, 0), t.name)
 		for id, o := range listed[t.name] {
-			found[id] = o.Timestamp > ms
+			if o.Err == nil && o.Timestamp >= max(ms, 0) { // otherwise the client has filled in the end offset
+				found[id] = o.Offset
+			}
 		}
 		return cmp.Or(err, listed.Error())
 	})

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -60,12 +61,13 @@ func TestTargetConfigsAreChecked(t *testing.T) {
 		"a new record comes first":     {source: archive, ages: ages{0, month}},
 		"equal retention":              {ages: ages{7*24*time.Hour - 30*time.Minute}},
 		"equal, overdue records":       {ages: ages{13 * day, 9 * day, 6*day + 2*time.Hour, 0}},
-		"equal, both delete":           {ages: ages{month, 0}},
+		"equal, both delete":           {ages: ages{7*day + 10*time.Minute, 0}},
+		"equal, the source is overdue": {ages: ages{month, 0}, fix: archive},
 		"equal, longer segments":       {source: "segment.ms=31536000000", ages: ages{month, 0}, fix: archive},
 		"equal, shorter segments":      {target: "segment.ms=3600000", ages: ages{9 * day, 5 * day}, fix: archive},
 		"equal, new record is skipped": {ages: ages{0, month}, flags: "--start-offsets 0=1", fix: archive},
 		"equal, new record is omitted": {ages: ages{0, month}, flags: "--producer-offsets 0=1", fix: archive},
-		"equal, old record is skipped": {ages: ages{month, month, 0}, flags: "--start-offsets 0=1"},
+		"equal, old record is skipped": {ages: ages{8 * day, 7*day + 10*time.Minute, 0}, flags: "--start-offsets 0=1"},
 		"equal, deletion is allowed":   {ages: ages{0, month}, flags: "--start-offsets 0=1 --allow-deletion"},
 		"shorter lag":                  {source: compact + " " + lag, target: compact, ages: ages{0, 0, 0}, fix: lag},
 		"shorter lag, distinct keys":   {source: compact + " " + lag, target: compact, ages: ages{0, 0}},
@@ -115,6 +117,58 @@ func TestNewerTimestampsThatAreNotCopied(t *testing.T) {
 		f.produce(f.client(), &kgo.Record{Topic: batched}, &kgo.Record{Topic: batched, Timestamp: time.Now().Add(-age)})
 		f.fails("--topic "+batched+" --start-offsets 0=1", "--add-config retention.ms=-1\n")
 		f.expectTarget()
+	}
+}
+
+// No client can see what keeps the old record in these sources.
+func TestSourceSegmentThatOutlastsItsRetention(t *testing.T) {
+	f := newFixture(t, nil)
+	f.fillAged("trimmed", "", 0, month)
+	var offsets kadm.Offsets
+	offsets.AddOffset("trimmed", 0, 1, -1)
+	must.Succeed(t, must.Value(f.admin.DeleteRecords(t.Context(), offsets)).Error())
+	f.fillAged("altered", "segment.ms=31536000000", month, 0)
+	must.Value(f.admin.AlterTopicConfigsState(t.Context(), nil, "altered"))
+	for _, topic := range []string{"trimmed", "altered"} {
+		f.fails("--topic "+topic, "--add-config retention.ms=-1\n")
+	}
+	f.expectTarget()
+}
+
+func TestOldValuesThatOnlyMarkersProtect(t *testing.T) {
+	const configs = "cleanup.policy=compact min.compaction.lag.ms=86400000"
+	type ages = []time.Duration
+	for name, c := range map[string]struct {
+		ages    ages
+		keys    string
+		refused bool
+	}{
+		"old values":        {ages{month, month, month}, "kkk", true},
+		"old and then new":  {ages{month, month, month, 0}, "kkkk", true},
+		"distinct keys":     {ages{month, month, month}, "abc", false},
+		"new values":        {ages{0, 0, 0}, "kkk", false},
+		"new and then old":  {ages{0, month, month}, "kkk", false},
+		"in a late segment": {ages{2 * day, 2 * day, 0}, "kkk", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, parseConfigs(configs))
+			f.fillAged("marked", configs)
+			client := f.client(kgo.TransactionalID("t"))
+			for i, age := range c.ages {
+				must.Succeed(t, client.BeginTransaction())
+				f.produce(client, &kgo.Record{Topic: "marked", Key: []byte{c.keys[i]}, Value: []byte("v"),
+					Timestamp: time.Now().Add(-age)})
+				must.Succeed(t, client.EndTransaction(t.Context(), kgo.TryCommit))
+			}
+			const flags, fix = "--topic marked --isolation read_committed", "min.compaction.lag.ms=9223372036854775807"
+			if c.refused {
+				f.fails(flags, "--add-config "+fix+"\n")
+				f.fillAged("fixed", "cleanup.policy=compact "+fix)
+				f.succeeds(flags + " --as fixed")
+			} else {
+				f.succeeds(flags)
+			}
+		})
 	}
 }
 

@@ -13,24 +13,20 @@ import (
 // readOverdue reads a partition of the source about as far as its records are past the retention.
 func (c *copier) readOverdue(ctx context.Context, log scan.Source, p *partition, o *targetconfig.Overdue) error {
 	if c.source.offsets[p.id].start < p.first { // a skipped record keeps the later ones too
-		var kept int64
-		err := c.source.retry(ctx, func() error {
-			listed, err := c.source.calls().ListOffsetsAfterMilli(ctx, max(o.KeptMs(), 0), c.topic)
-			found, ok := listed.Lookup(c.topic, p.id)
-			if err == nil && !ok {
-				err = errors.New("the response lacks the partition")
-			}
-			kept = found.Offset
-			return errors.Join(err, found.Err)
-		})
+		kept, err := c.source.offsetsFrom(ctx, o.KeptMs())
 		if err != nil {
 			return err
 		}
-		if 0 <= kept && kept < p.first {
+		if offset, found := kept[p.id]; found && offset < p.first {
 			o.AddStored(o.KeptMs(), 0)
 		}
 	}
-	q := queryFor(offsetRange{p.first, p.end})
+	return p.addBatches(log, p.first, o)
+}
+
+// addBatches passes the source's batches from an offset on to o, until it has its result.
+func (p *partition) addBatches(log scan.Source, from int64, o *targetconfig.Overdue) error {
+	q := queryFor(offsetRange{from, p.end})
 	q.Committed = !p.Uncommitted
 	err := eachBatch(log, q, func(b fetchedBatch) error {
 		size := int64(len(b.data))
