@@ -8,21 +8,23 @@ import (
 	"math"
 	"slices"
 
+	"tidemark/cmd/internal/cli"
 	"tidemark/internal/human"
 	"tidemark/internal/offline/scan"
 )
 
 // resume finds in the target how far earlier runs have got.
 func (r *Replay) resume(ctx context.Context) error {
-	if err := r.target.findOffsets(ctx); err != nil { // these must not be older than the checkpoints
-		return err
-	}
-	if len(r.target.offsets) < len(r.plan.Records) {
+	if len(r.target.partitions) < len(r.plan.Records) {
 		return fmt.Errorf("%w: topic %s has fewer partitions than in the first run", ErrNotExactlyOnce, r.target.name)
 	}
 	r.startPartitions()
-	if err := r.eachInTarget(ctx, r.locate); err != nil {
+	savedEnd := func(p *partition) int64 { return max(p.TargetStart, r.store.saved[p.id].TargetOffset) }
+	if err := r.awaitOffsets(ctx, savedEnd); err != nil {
 		return err
+	}
+	if err := r.eachInTarget(ctx, r.locate); err != nil {
+		return inexact(err)
 	}
 	for _, p := range r.partitions {
 		r.earlier += p.Records
@@ -36,6 +38,18 @@ func (r *Replay) resume(ctx context.Context) error {
 	return nil
 }
 
+// awaitOffsets looks up the target's offsets until they reach the known ends, or until the timeout. A leader that does
+// not know that it was deposed reports an old end offset, which would look like a loss of records.
+func (r *Replay) awaitOffsets(ctx context.Context, known func(*partition) int64) error {
+	isBehind := func(p *partition) bool { return r.target.offsets[p.id].end < known(p) }
+	for range cli.Attempts(ctx, r.target.timeout) {
+		if err := r.target.findOffsets(ctx); err != nil || !slices.ContainsFunc(r.partitions, isBehind) {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
 func (r *Replay) locate(reader *topicReader, p *partition) error {
 	saved, found := r.store.saved[p.id]
 	otherPlan := found && saved.Run != r.store.planID
@@ -43,7 +57,10 @@ func (r *Replay) locate(reader *topicReader, p *partition) error {
 		p.checkpoint = saved
 		p.Sent = slices.Clone(saved.Sent)
 	}
-	if err := r.checkHolds(reader, p); err != nil || r.hasAll(p) && !otherPlan {
+	if r.hasAll(p) && !otherPlan {
+		return r.checkWritten(reader, p)
+	}
+	if err := r.checkHolds(reader, p); err != nil {
 		return err
 	}
 	existing := r.target.offsets[p.id]
@@ -77,17 +94,25 @@ func (r *Replay) locate(reader *topicReader, p *partition) error {
 func (r *Replay) checkHolds(reader *topicReader, p *partition) error {
 	holds, err := reader.holds(p.id, p.checkpoint, r.target.offsets[p.id], true)
 	if err == nil && !holds {
-		return fmt.Errorf("%w: %w", ErrNotExactlyOnce, errLost)
+		return errLost
 	}
 	return err
 }
 
-// verify notices if the target has lost records during this run, as it can in a power loss.
-func (r *Replay) verify(ctx context.Context) error {
-	if err := r.target.findOffsets(ctx); err != nil {
+// checkWritten also looks for duplicates after the last record, because a batch of another run can arrive late.
+func (r *Replay) checkWritten(reader *topicReader, p *partition) error {
+	if err := r.checkHolds(reader, p); err != nil || p.Records == 0 {
 		return err
 	}
-	return r.eachInTarget(ctx, r.checkHolds)
+	return reader.checkOrder(p.id, p.checkpoint, r.target.offsets[p.id])
+}
+
+// verify notices if the target has lost records during this run, as it can in a power loss, or has got some twice.
+func (r *Replay) verify(ctx context.Context) error {
+	if err := r.awaitOffsets(ctx, func(p *partition) int64 { return p.TargetOffset }); err != nil {
+		return err
+	}
+	return inexact(r.eachInTarget(ctx, r.checkWritten))
 }
 
 // hasRemoved reports whether retention or compaction has removed a whole batch among some offsets.

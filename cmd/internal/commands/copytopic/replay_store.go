@@ -165,9 +165,6 @@ func (s *replayStore) claim(ctx context.Context, plan *replayPlan, checkpoints m
 			return ErrOtherRun
 		}
 	}
-	if err := s.checkOtherRun(ctx); err != nil {
-		return err
-	}
 	clear(s.saved)
 	if err := s.save(ctx, checkpoints); err != nil {
 		return err
@@ -189,7 +186,8 @@ func (s *replayStore) checkOtherRun(ctx context.Context) error {
 	return ErrOtherRun
 }
 
-// save commits the checkpoints that differ from the saved ones.
+// save commits the checkpoints that differ from the saved ones. It first looks for another run, because that may have
+// saved the checkpoints of a later plan while this one was waiting for a broker.
 func (s *replayStore) save(ctx context.Context, checkpoints map[int32]checkpoint) error {
 	changed := map[int32]checkpoint{}
 	s.mu.Lock()
@@ -201,6 +199,12 @@ func (s *replayStore) save(ctx context.Context, checkpoints map[int32]checkpoint
 		}
 	}
 	s.mu.Unlock()
+	if len(changed) == 0 {
+		return nil
+	}
+	if err := s.checkOtherRun(ctx); err != nil {
+		return err
+	}
 	if err := s.progress.save(ctx, changed); err != nil {
 		return err
 	}

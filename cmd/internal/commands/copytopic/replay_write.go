@@ -15,23 +15,21 @@ import (
 // A round has a window for each target partition. The records of one source can go to all partitions, so a replay
 // writes those together, while it collects the next round.
 type round struct {
-	batches map[int32][]batch
-	spans   map[int32]spans
-	bytes   int
-	stored  arena
+	lists  map[int32]*batchList
+	bytes  int
+	stored arena
 }
 
-func newRound() *round { return &round{batches: map[int32][]batch{}, spans: map[int32]spans{}} }
+func newRound() *round { return &round{lists: map[int32]*batchList{}} }
 
 // add reports whether the round is full.
 func (r *round) add(id int32, b batch) (full bool) {
-	if b.offsets == nil {
-		b.data = r.stored.clone(b.data)
+	if r.lists[id] == nil {
+		r.lists[id] = new(batchList)
 	}
-	r.batches[id] = append(r.batches[id], b)
-	r.spans[id] = r.spans[id].add(b.span)
+	r.lists[id].add(b, &r.stored)
 	r.bytes += len(b.data) + 8*len(b.offsets)
-	return r.bytes >= maxWindowBytes || len(r.batches[id]) == maxWindowBatches || len(r.spans[id]) == maxSpans
+	return r.bytes >= maxWindowBytes || r.lists[id].full(true)
 }
 
 func (r *Replay) writeRemaining(ctx context.Context, progress func(int64) (func(int64), func())) error {
@@ -91,40 +89,43 @@ func (r *Replay) eachRemaining(progress func(int64) (func(int64), func()), emit 
 // writeRound first saves the checkpoints of all partitions in one request, which leaves none for the writer to save.
 func (r *Replay) writeRound(ctx context.Context, full *round) (err error) {
 	defer full.stored.release()
-	if err := r.store.checkOtherRun(ctx); err != nil {
-		return err
-	}
-	for id, batches := range full.batches {
-		if full.batches[id], err = r.partitions[id].dropWritten(batches); err != nil {
+	for id, l := range full.lists {
+		if l.batches, err = r.partitions[id].dropWritten(l.batches); err != nil {
 			return err
 		}
 	}
 	intents := r.checkpoints()
-	for id, batches := range full.batches {
-		if len(batches) > 0 {
+	for id, l := range full.lists {
+		if len(l.batches) > 0 {
 			intent := intents[id]
-			intent.Next, intent.Sent = batches[0].first, spansOf(batches)
+			intent.Next, intent.Sent = l.batches[0].first, spansOf(l.batches)
 			intents[id] = intent
 		}
 	}
 	if err := r.store.save(ctx, intents); err != nil {
 		return err
 	}
-	ids := slices.Sorted(maps.Keys(full.batches))
+	ids := slices.Sorted(maps.Keys(full.lists))
 	return parallel.For(maxParallel, len(ids), func(i int) error {
 		p := r.partitions[ids[i]]
-		return r.explain(p, r.write(ctx, p, full.batches[p.id]))
+		return r.explain(p, r.write(ctx, p, full.lists[p.id].batches))
 	})
 }
 
 func (r *Replay) explain(p *partition, err error) error {
-	switch {
-	case err == nil:
+	if err == nil {
 		return nil
-	case errors.Is(err, errLost), errors.Is(err, errMisplaced):
-		err = fmt.Errorf("%w: %w", ErrNotExactlyOnce, err)
-	case rejectsRecords(err):
+	}
+	if rejectsRecords(err) {
 		err = fmt.Errorf("%w; check %s of the topic", err, rejectingConfigs(err))
 	}
-	return fmt.Errorf("write %s to %s: %w", r.plan.describe(p.Next), r.target.partition(p.id), err)
+	return fmt.Errorf("write %s to %s: %w", r.plan.describe(p.Next), r.target.partition(p.id), inexact(err))
+}
+
+// inexact adds [ErrNotExactlyOnce] to the errors of the writer that no further run can repair.
+func inexact(err error) error {
+	if errors.Is(err, errLost) || errors.Is(err, errMisplaced) {
+		return fmt.Errorf("%w: %w", ErrNotExactlyOnce, err)
+	}
+	return err
 }

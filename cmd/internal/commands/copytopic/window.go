@@ -7,16 +7,35 @@ import (
 	"sync"
 )
 
+// batchList collects consecutive batches of a partition.
+type batchList struct {
+	batches []batch
+	spans   spans
+}
+
+// add copies a batch that is reused as the source stores it, because its data is valid only during the call.
+func (l *batchList) add(b batch, stored *arena) {
+	if b.offsets == nil {
+		b.data = stored.clone(b.data)
+	}
+	l.batches = append(l.batches, b)
+	l.spans = l.spans.add(b.span)
+}
+
+// full reports whether the list has to be written now. savesSpans means that its spans must fit into a checkpoint.
+func (l *batchList) full(savesSpans bool) bool {
+	return len(l.batches) == maxWindowBatches || savesSpans && len(l.spans) == maxSpans
+}
+
 // window holds the batches of a partition that are written together.
 type window struct {
 	writer    *writer
 	partition *partition
 
-	batches []batch
-	spans   spans
-	bytes   int64
-	stored  arena // holds the data of the batches that are reused
-	err     error // of the last write
+	batchList
+	bytes  int64
+	stored arena // holds the data of the batches that are reused
+	err    error // of the last write
 }
 
 // add appends a batch, and writes the window once it is full. It skips the first batches if the target already has
@@ -28,11 +47,7 @@ func (win *window) add(ctx context.Context, b batch) error {
 		p.Next = b.end
 		return ctx.Err()
 	}
-	if b.offsets == nil {
-		b.data = win.stored.clone(b.data)
-	}
-	win.batches = append(win.batches, b)
-	win.spans = win.spans.add(b.span)
+	win.batchList.add(b, &win.stored)
 	win.bytes += int64(len(b.data))
 	if win.full() {
 		return win.flush(ctx)
@@ -44,9 +59,7 @@ func (win *window) add(ctx context.Context, b batch) error {
 // broker would accept the next even if that one failed.
 func (win *window) full() bool {
 	w := win.writer
-	return !win.partition.Producer.idempotent() || len(win.batches) == maxWindowBatches ||
-		win.bytes >= w.windowBytes() ||
-		len(win.spans) == maxSpans && !w.sharesProducer
+	return !win.partition.Producer.idempotent() || win.bytes >= w.windowBytes() || win.batchList.full(!w.sharesProducer)
 }
 
 func (win *window) flush(ctx context.Context) error {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/client/clusterlog"
 	"tidemark/internal/base/await"
 	"tidemark/internal/base/parallel"
@@ -24,7 +25,8 @@ const recheckAfter = time.Second
 
 var (
 	errLost      = errors.New("the target has lost records that it had acknowledged")
-	errMisplaced = errors.New("the target has accepted records out of order: pass --as to write to another topic")
+	errMisplaced = errors.New("the target has accepted records twice or out of order, as it can if a broker forgets " +
+		"their producer while two runs are writing: pass --as to write to another topic")
 )
 
 func lostError(lost offsetRange) error { return fmt.Errorf("%w, at its %v", errLost, lost) }
@@ -78,7 +80,12 @@ func (w *writer) checkTarget(ctx context.Context, leader kmsg.Requestor, p *part
 		return err
 	}
 	if existing.end < p.TargetOffset {
-		return lostError(offsetRange{existing.end, p.TargetOffset})
+		err := lostError(offsetRange{existing.end, p.TargetOffset})
+		if w.isReplay(p) { // the leader may have been deposed; if it was not, the sequence numbers still show the loss
+			p.checkedAt = time.Time{}
+			return cli.Temporary(err)
+		}
+		return err
 	}
 	if p.Sent != nil || w.sharesProducer {
 		err = w.readTarget(ctx, p, existing)
@@ -128,7 +135,7 @@ func (r *topicReader) findWritten(p *partition, existing offsetRange) (others bo
 		}
 		n := p.Sent.records()
 		if p.Producer.idempotent() { // this includes earlier batches that retention or compaction has removed
-			n = p.Producer.recordsUntil(record.AddSequence(b.LastSequence(), 1))
+			n = p.Producer.recordsUntil(b.BaseSequence) + b.NextOffset() - b.BaseOffset
 		} else {
 			searching = false
 		}
@@ -139,6 +146,31 @@ func (r *topicReader) findWritten(p *partition, existing offsetRange) (others bo
 		return nil
 	})
 	return others, err
+}
+
+// checkOrder returns errMisplaced if a batch after a checkpoint repeats sequence numbers of its producer. A broker
+// accepts that from one run if it has forgotten the producer since the batches of another.
+func (r *topicReader) checkOrder(id int32, c checkpoint, existing offsetRange) error {
+	_, err := r.findWritten(&partition{id: id, checkpoint: c}, existing)
+	return err
+}
+
+// isReplay reports whether both other runs and other clients may write to a partition.
+func (w *writer) isReplay(p *partition) bool { return w.sharesProducer && !p.exclusive }
+
+// checkSkipped reads the target if the batches since a checkpoint have not followed each other directly, because the
+// offsets between them may hold the same records from another run.
+func (w *writer) checkSkipped(ctx context.Context, leader kmsg.Requestor, p *partition, since checkpoint) error {
+	if !w.isReplay(p) || p.TargetOffset-since.TargetOffset == p.Records-since.Records {
+		return nil
+	}
+	start, err := w.target.listOffset(ctx, leader, p.id, consumer, earliest)
+	if err != nil {
+		return err
+	}
+	reader := w.target.newReader(ctx)
+	defer reader.close()
+	return reader.checkOrder(p.id, since, offsetRange{start, p.TargetOffset})
 }
 
 // holds reports whether the target has the last record of a checkpoint with the right sequence number, which proves all
