@@ -74,3 +74,54 @@ func TestReplayChecksItsAccessToGroupsFirst(t *testing.T) {
 		}
 	})
 }
+
+func TestReplayChecksItsAccessToTheTargetFirst(t *testing.T) {
+	run(t, cluster.Options{Brokers: cluster.AllGo, Secured: true}, func(t *testing.T, c *cluster.Cluster) {
+		acl := func(change, permission, operation, topic string) {
+			c.MustTidemark(t, "kafka-acls", "--bootstrap-server", c.Broker(1).Addr, change, "--force",
+				permission, "User:"+cluster.AppUser, "--operation", operation, "--topic", topic, "--resource-pattern-type",
+				"prefixed")
+			time.Sleep(time.Second) // until all brokers know it
+		}
+		c.AllowApplication(t, "orders")
+		c.AllowApplication(t, "tidemark-replay-")
+		c.CreateTopic(t, "orders", nil, []int32{1})
+		c.CreateTopic(t, "orders-existing", nil, []int32{1})
+		c.FillTopic(t, "orders", 3)
+		for _, operation := range []string{"Write", "Read"} {
+			acl("--add", "--deny-principal", operation, "orders-")
+			for _, flags := range []string{"orders-existing", "orders-new", "orders-new --apply"} {
+				r := readCluster(t, c, "replay --topic orders --as "+flags, nil)
+				if r.Exit != 2 || !strings.Contains(r.Stderr, "may not "+strings.ToLower(operation)) {
+					t.Errorf("%s without %s: got %+v", flags, operation, r)
+				}
+			}
+			acl("--remove", "--deny-principal", operation, "orders-")
+		}
+		c.Broker(1).WantNoTopic(t, "orders-new")
+		if r := readCluster(t, c, "replay --topic orders --as orders-new --apply", nil); r.Exit != 0 {
+			t.Errorf("got %+v", r)
+		}
+	})
+}
+
+// Broker 1 does not know that it was deposed, and its end offsets lack the records that broker 2 has acknowledged.
+func TestReplayFromADeposedLeader(t *testing.T) {
+	run(t, cluster.Options{Brokers: cluster.AllGo}, func(t *testing.T, c *cluster.Cluster) {
+		c.CreateTopic(t, "orders", nil, []int32{1, 2, 3})
+		c.CreateTopic(t, "copy", nil, []int32{2, 3})
+		c.WaitInSync(t, "orders")
+		c.FillTopic(t, "orders", 3)
+		if r := readCluster(t, c, "replay --topic orders --as copy", nil); r.Exit != 0 { // creates the offsets topic
+			t.Fatalf("got %+v", r)
+		}
+		c.Isolate(c.Broker(1))
+		c.CanFailOver(t, "orders", c.Broker(1))
+		c.FillTopic(t, "orders", 2)
+		current := c.Broker(2).Addr
+		r := readCluster(t, c, "replay --topic orders --as copy --apply --target-server "+current, nil)
+		if r.Exit != 2 || !strings.Contains(r.Stderr, "orders-0 has a new leader") {
+			t.Errorf("got %+v", r)
+		}
+	})
+}

@@ -193,10 +193,13 @@ func (r *Replay) hasAll(p *partition) bool { return p.Records >= r.plan.Records[
 
 // Check returns an error if the remaining records should not be written to the target. It changes nothing.
 func (r *Replay) Check(ctx context.Context) error {
-	switch {
-	case r.remaining.total() == 0 && (r.resumed || !r.options.CatchUp):
+	if r.remaining.total() == 0 && (r.resumed || !r.options.CatchUp) {
 		return nil
-	case !r.targetExists():
+	}
+	if err := r.checkAccess(ctx); err != nil {
+		return err
+	}
+	if !r.targetExists() {
 		r.planNewTopic()
 		return nil
 	}
@@ -212,6 +215,8 @@ func (r *Replay) Write(ctx context.Context, partial string, heldBack bool,
 			return nil
 		}
 		r.plan.Partial, r.plan.HeldBack = partial, heldBack
+	}
+	if !r.targetExists() {
 		if err := r.prepareTarget(ctx); err != nil {
 			return err
 		}

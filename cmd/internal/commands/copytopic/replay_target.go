@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tidemark/internal/offline/targetconfig"
 )
@@ -126,14 +127,21 @@ func (r *Replay) hasOtherRecords() bool {
 	})
 }
 
-// prepareTarget makes the checks of a first run that a dry run cannot make, and creates a missing topic.
-func (r *Replay) prepareTarget(ctx context.Context) error {
-	if _, err := r.target.initProducer(ctx); refusesIdempotence(err) {
-		return fmt.Errorf("the target does not allow idempotent producers, so a retry could duplicate records; before "+
-			"Kafka 2.8, they need IdempotentWrite on the cluster: %w", err)
-	} else if err != nil || r.targetExists() {
+// checkAccess returns an error if the target, which need not exist yet, would not let the user write the records.
+func (r *Replay) checkAccess(ctx context.Context) error {
+	if err := r.target.checkOperations(ctx, kmsg.ACLOperationWrite, kmsg.ACLOperationRead); err != nil || r.resumed {
 		return err
 	}
+	_, err := r.target.initProducer(ctx) // a producer id that is never used has no effect
+	if refusesIdempotence(err) {
+		return fmt.Errorf("the target does not allow idempotent producers, so a retry could duplicate records; before "+
+			"Kafka 2.8, they need IdempotentWrite on the cluster: %w", err)
+	}
+	return err
+}
+
+// prepareTarget creates the missing topic.
+func (r *Replay) prepareTarget(ctx context.Context) error {
 	if _, err := r.createTarget(ctx, r.target.calls().CreateTopics); err != nil {
 		return err
 	}

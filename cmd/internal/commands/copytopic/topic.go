@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -102,6 +103,29 @@ func (t *topic) lookUp(ctx context.Context, partitions int) error {
 		t.id = found.TopicID
 		t.partitions = found.Partitions
 		t.leaders = t.admin.NewLeaders(response)
+		return nil
+	})
+}
+
+// checkOperations returns an error if the broker says that the user may not do one of them on the topic.
+func (t *topic) checkOperations(ctx context.Context, needed ...kmsg.ACLOperation) error {
+	return t.retry(ctx, func() error {
+		request := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &t.name}},
+			IncludeTopicAuthorizedOperations: true}
+		response, err := cli.Try[*kmsg.MetadataResponse](ctx, t.admin, request)
+		if err != nil || len(response.Topics) != 1 {
+			return cmp.Or(err, errors.New("the response lacks the topic"))
+		}
+		allows := func(o kmsg.ACLOperation) bool { return response.Topics[0].AuthorizedOperations&(1<<o) != 0 }
+		if !allows(kmsg.ACLOperationDescribe) { // lookUp has needed that, so the broker does not list the operations
+			return nil
+		}
+		for _, o := range needed {
+			if !allows(o) {
+				return fmt.Errorf("the user may not %s topic %s: %w", strings.ToLower(o.String()), t.name,
+					kerr.TopicAuthorizationFailed)
+			}
+		}
 		return nil
 	})
 }

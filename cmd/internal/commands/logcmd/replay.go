@@ -176,6 +176,9 @@ func (r *replayRun) run(args []string) error {
 		return err
 	}
 	in.targets = r.withoutCopies(in)
+	if err := r.checkLeaders(in.targets); err != nil {
+		return err
+	}
 	if err := r.writer.Open(r.ctx, r.commandIdentity(args, in.zone)); err != nil {
 		return err
 	}
