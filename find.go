@@ -51,9 +51,8 @@ var ErrPartial = errors.New("the result is partial")
 // reaches them. The caller may keep and modify the bytes of a Record.
 //
 // By default it returns only committed records. The last result is [ErrPartial] if an open transaction holds a match
-// back, or if compaction may have replaced records of the range by others that are outside it: because it has passed
-// q.To, or a backfill from before q.From. If the directory does not record how far a log is compacted, as on a
-// follower, a gap in the offsets counts as compaction.
+// back, or if compaction has passed q.To, so that later records may have replaced some of the range. If the
+// directory does not record how far a log is compacted, as on a follower, a gap in the offsets counts as compaction.
 //
 // After [ErrCorrupt], the caller may continue the iteration to get the matches after the corruption. Any other error
 // ends it: [ErrClosed], the error of ctx, or an I/O error.
@@ -148,9 +147,9 @@ func (l *Log) checkHeldBack(ctx context.Context, q Query, searched filter.Filter
 	return err
 }
 
-// checkCompacted tests whether compaction may have removed keys from the time range of a finished search.
+// checkCompacted tests whether compaction has passed the time range of a finished search.
 func (l *Log) checkCompacted(ctx context.Context, searched filter.Filter, end int64) error {
-	if !searched.Timed() {
+	if searched.Latest == math.MaxInt64 {
 		return nil
 	}
 	name, _ := layout.PartitionDirAt(l.reader.Dir())
@@ -163,18 +162,12 @@ func (l *Log) checkCompacted(ctx context.Context, searched filter.Filter, end in
 	compaction := logsearch.ReplicaCompaction(cleaned[kafka.TopicPartition{Topic: name.Topic, Partition: name.Partition}],
 		l.reader.Config().CleanupPolicy.Compact(), false)
 	searched.From, searched.To = l.StartOffset(), end
-	verdict, earliest, err := compaction.CheckLog(ctx, l.reader, searched, end)
-	switch {
-	case err != nil:
+	earliest, err := compaction.EarliestCompleteEnd(ctx, l.reader, searched, end)
+	if err != nil || earliest == 0 {
 		return err
-	case verdict.PassedTo > 0:
-		return fmt.Errorf("%w: compaction has passed the end of the range; the earliest time that can be answered is %s",
-			ErrPartial, time.UnixMilli(earliest).UTC().Format(time.RFC3339Nano))
-	case verdict.Backfill > 0:
-		return fmt.Errorf("%w: offset %d has a timestamp before the range, and compaction may have removed records of the "+
-			"range in favor of such records", ErrPartial, verdict.Backfill)
 	}
-	return nil
+	return fmt.Errorf("%w: compaction has passed the end of the range; the earliest time that can be answered is %s",
+		ErrPartial, time.UnixMilli(earliest).UTC().Format(time.RFC3339Nano))
 }
 
 // clampedMillis is like t.UnixMilli, but does not overflow for a time such as time.Unix(1<<62, 0).

@@ -299,29 +299,6 @@ func TestFindByHeadersInACompactedLog(t *testing.T) {
 	}
 }
 
-func TestFindAfterABackfill(t *testing.T) {
-	for backfillOffset, partial := range map[int64]bool{1: false, 2: true} {
-		fsys := vfs.NewMem()
-		must.Succeed(t, fsys.MkdirAll("/logs/t-0", 0o755))
-		for offset, when := range map[int64]time.Time{0: at, backfillOffset: at.Add(-time.Hour)} {
-			o := record.DefaultBuilderOptions()
-			o.BaseOffset = offset
-			b := record.NewBuilder(o)
-			must.Succeed(t, b.Append(when.UnixMilli(), nil, []byte("v"), nil))
-			must.Succeed(t, vfs.WriteFileAtomic(fsys, "/logs/t-0/"+layout.FileName(offset, layout.Log), b.Bytes()))
-		}
-		s := must.Value(OpenReadOnly("/logs", Options{FS: fsys}))
-		var last error
-		for _, err := range must.Value(s.Log("t", 0)).Find(t.Context(), Query{From: at}) {
-			last = err
-		}
-		closeStore(t, s)
-		if errors.Is(last, ErrPartial) != partial || !partial && last != nil {
-			t.Errorf("with a backfill at offset %d, the last result is %v", backfillOffset, last)
-		}
-	}
-}
-
 // A follower that copies a compacted log has no entry in the cleaner's checkpoint, so only gaps show the compaction.
 func TestFindInACopyOfACompactedLog(t *testing.T) {
 	for name, c := range map[string]struct {

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
-	recordfilter "tidemark/internal/storage/search/filter"
 	"tidemark/internal/storage/search/logsearch"
 )
 
@@ -18,51 +18,41 @@ func (r *recordReader) awaitStable(p Partition, cursor partitionCursor) bool {
 	return !errors.Is(err, context.Canceled) && p.StableOffset() > cursor.Next
 }
 
-// checkCompaction notes in the result if compaction may have replaced records of the time range by others outside it.
+// checkCompaction notes in the result if compaction has passed the end of the time range. Later records may then have
+// replaced some in the range.
 func (r *recordReader) checkCompaction(ctx context.Context, p Partition) error {
-	searched := r.newSearch(p.Log.StartOffset(), p.HighWatermark).Filter
-	if !searched.Timed() {
+	if r.Span == nil || r.Span.Latest == math.MaxInt64 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), compactionCheckTime)
 	defer cancel()
-	found, err := compactionUsage(ctx, p, searched)
+	ms, err := r.earliestCompleteEnd(ctx, p)
 	if err != nil {
 		return fmt.Errorf("cannot tell whether compaction has passed the time range: %w", err)
 	}
-	r.result.Usage.add(found)
+	if ms > 0 {
+		r.result.Usage.add(&usage{EarliestEndMs: ms})
+	}
 	return nil
 }
 
-// compactionUsage returns nil if the range is complete.
-func compactionUsage(ctx context.Context, p Partition, searched recordfilter.Filter) (*usage, error) {
+func (r *recordReader) earliestCompleteEnd(ctx context.Context, p Partition) (int64, error) {
 	cleanedTo, err := p.CleanedTo()
 	if err != nil {
-		return nil, err
+		return 0, err
 	}
 	compaction := logsearch.ReplicaCompaction(cleanedTo, p.Log.Config().CleanupPolicy.Compact(), true)
-	verdict, earliestEndMs, err := compaction.CheckLog(ctx, p.Log, searched, p.HighWatermark)
-	switch {
-	case verdict.PassedTo > 0:
-		return &usage{EarliestEndMs: earliestEndMs}, err
-	case verdict.Backfill > 0:
-		return &usage{Flags: backfilled}, err
-	}
-	return nil, err
+	searched := r.newSearch(p.Log.StartOffset(), p.HighWatermark).Filter
+	return compaction.EarliestCompleteEnd(ctx, p.Log, searched, p.HighWatermark)
 }
 
-// compactedRemark explains why compaction may have removed keys from a time range, or returns "".
+// compactedRemark explains that compaction has passed the end of a time range, or returns "".
 func (v *view) compactedRemark(u *usage) string {
-	switch {
-	case u == nil:
-	case u.EarliestEndMs != 0:
-		return "Compaction has passed the end of the time range, so records whose keys were written again later are " +
-			"missing. The earliest time that can be answered is " + v.formatUnambiguous(u.EarliestEndMs, toFraction) + "."
-	case u.Flags&backfilled != 0:
-		return "Compaction may have removed records whose keys were written again with a timestamp before the time " +
-			"range. To see those keys, start the range earlier."
+	if u == nil || u.EarliestEndMs == 0 {
+		return ""
 	}
-	return ""
+	return "Compaction has passed the end of the time range, so records whose keys were written again later are " +
+		"missing. The earliest time that can be answered is " + v.formatUnambiguous(u.EarliestEndMs, toFraction) + "."
 }
 
 // deletedStartRemark explains that a time range begins before the oldest remaining record, or returns "".

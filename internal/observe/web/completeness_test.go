@@ -103,17 +103,6 @@ func TestRangeThatCompactionHasPassedIsNotComplete(t *testing.T) {
 	}
 }
 
-func TestRangeThatABackfillMayHaveReplacedIsNotComplete(t *testing.T) {
-	for gap, want := range []string{"is complete", "timestamp before the time range"} {
-		log := newLog(t, 0)
-		addAfterGap(t, log, record.DefaultBuilderOptions(), 0, 20, 0)
-		addAfterGap(t, log, record.DefaultBuilderOptions(), int64(gap), 1, 0)
-		n := nodeOf(&log.Reader)
-		n.cleanedTo = log.EndOffset()
-		runSearch(t, n.site(), fmt.Sprint("topic=t&text=%23&from=", began+10), want)
-	}
-}
-
 func TestRetryCoversAllSkippedTopics(t *testing.T) {
 	many, few := &newLog(t, 2*scriptRecords).Reader, &newLog(t, 1).Reader
 	logs := map[string][]*commitlog.Reader{"a": {few, nil}, "b": {nil}, "t": {many}, "z": {nil}}

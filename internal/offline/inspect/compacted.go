@@ -3,7 +3,6 @@ package inspect
 import (
 	"fmt"
 	"iter"
-	"math"
 	"sync"
 	"time"
 
@@ -19,7 +18,7 @@ import (
 	"tidemark/vfs"
 )
 
-// CompactionCheck tells whether compaction has made the result of a search partial. [logsearch.Compaction.Check] has
+// CompactionCheck tells whether compaction has made the result of a search partial. [logsearch.Compaction.Passed] has
 // the rule. The zero value is ready for use, also by several goroutines.
 //
 // A log directory and a Tidemark broker show how far the cleaner has come. For Kafka, a backup or a single partition's
@@ -38,7 +37,7 @@ type checkedRange struct {
 // Omission returns nil if the range is complete. It must be called after the partition was searched.
 func (c *CompactionCheck) Omission(fsys vfs.FS, t target.Target, settings *target.Settings, r Range,
 	zone *time.Location) (*target.Omission, error) {
-	if !r.Timed() && r.ToOffset == nil || t.Remote != nil || t.IsMetadata() { // a tiered topic is never compacted
+	if r.ToTime == nil && r.ToOffset == nil || t.Remote != nil || t.IsMetadata() { // a tiered topic is never compacted
 		return nil, nil
 	}
 	cfg, _ := settings.Topic(t)
@@ -56,29 +55,24 @@ func (c *CompactionCheck) Omission(fsys vfs.FS, t target.Target, settings *targe
 	if known, ok := c.results.Load(key); ok {
 		return known.(*target.Omission), nil
 	}
-	verdict, err := state.Check(scanSource{log}, f, log.EndOffset())
+	cleanedTo, err := state.Passed(scanSource{log}, f, log.EndOffset())
 	if err != nil {
 		return nil, err
 	}
 	var x *target.Omission
-	switch {
-	case verdict.Backfill > 0:
-		x = new(t.OmitOffsets(target.Compacted, -1, verdict.Backfill, "offset %d has a timestamp before the range, so "+
-			"compaction may have removed records whose keys were written again with such a timestamp; to see those keys, "+
-			"pass an earlier time or an offset to --from", verdict.Backfill))
-	case verdict.PassedTo > 0:
-		verb, advice := "has", fmt.Sprintf("the earliest --to with a complete result is offset %d", verdict.PassedTo)
+	if cleanedTo > 0 {
+		verb, advice := "has", fmt.Sprintf("the earliest --to with a complete result is offset %d", cleanedTo)
 		if state.CleanedTo < 0 {
 			verb = "may have"
 		}
 		if r.ToTime != nil {
-			largest, err := largestTimestampBefore(fsys, t, cfg, verdict.PassedTo, CatOptions{})
+			largest, err := largestTimestampBefore(fsys, t, cfg, cleanedTo, CatOptions{})
 			if err != nil {
 				return nil, err
 			}
 			advice = "the earliest time that can be answered is " + human.FormatTime(largest+1, zone)
 		}
-		x = new(t.OmitOffsets(target.Compacted, -1, verdict.PassedTo, "compaction %s passed the end of the range, so "+
+		x = new(t.OmitOffsets(target.Compacted, -1, cleanedTo, "compaction %s passed the end of the range, so "+
 			"records whose keys were written again later are missing; %s", verb, advice))
 	}
 	if x != nil || state.CleanedTo >= 0 || !isRunning(t) {
@@ -140,14 +134,11 @@ func (s scanSource) First(f recordfilter.Filter) (int64, error) {
 	return first, err
 }
 
-// rangeOf returns the offsets and the times of a filter.
+// rangeOf returns the offsets and the earliest time of a filter.
 func rangeOf(f recordfilter.Filter) Range {
 	r := Range{FromOffset: &f.From, ToOffset: &f.To}
 	if f.Timed() {
 		r.FromTime = &f.Earliest
-	}
-	if f.Latest < math.MaxInt64 {
-		r.ToTime = new(f.Latest + 1)
 	}
 	return r
 }

@@ -137,7 +137,6 @@ func (o *options) printRecords(args []string, a catOptions) error {
 	}
 	out := &watchedWriter{Writer: bufio.NewWriterSize(o.recordOutput(a), 64<<10)}
 	c := &catRun{selection: s, a: a, lines: newLineWriter(a, out)}
-	s.atLimit = c.hasEnoughLines
 	if a.newest {
 		err = c.printNewest()
 	} else {
@@ -153,13 +152,6 @@ func (o *options) printRecords(args []string, a catOptions) error {
 			`needs --decode, and its JSON if it has several fields`)
 	}
 	return nil
-}
-
-// hasEnoughLines reports whether one of the flags that limit the number of records may have cut the result short.
-func (c *catRun) hasEnoughLines() bool {
-	added, last := c.lines.added, cmp.Or(c.a.last, c.a.tail)
-	return last != nil && added >= *last || c.a.limit > 0 && added >= c.a.limit ||
-		c.a.maxRecords > 0 && added >= c.a.maxRecords
 }
 
 // search passes the line of each record to add.

@@ -13,7 +13,6 @@ type lineWriter struct {
 	out    *watchedWriter
 	sorter *inspect.Sorter // nil if lines are written at once
 	left   int64           // the records that --max-records still allows
-	added  int64
 }
 
 func newLineWriter(a catOptions, out *watchedWriter) *lineWriter {
@@ -26,7 +25,6 @@ func newLineWriter(a catOptions, out *watchedWriter) *lineWriter {
 
 func (w *lineWriter) add(l inspect.Line) error {
 	w.left--
-	w.added++
 	if w.sorter != nil {
 		return w.sorter.Add(l)
 	}

@@ -31,8 +31,6 @@ type selection struct {
 	keys     keySearch
 
 	compaction inspect.CompactionCheck
-	// atLimit reports whether the subcommand has as many records as the user has asked for. It may be nil.
-	atLimit func() bool
 
 	undecoded map[string]target.Omission // by directory; the counts are final only when a search ends
 }
@@ -180,12 +178,8 @@ func (s *selection) eachPlanned(what string, targets []target.Target, newPlan fu
 	return cmp.Or(err, s.registry.Err())
 }
 
-// omitCompacted reports the partitions in which compaction may have removed keys from the range.
+// omitCompacted reports the partitions in which compaction has passed the end of the range.
 func (s *selection) omitCompacted(targets []target.Target) {
-	// Only a backfill affects a range without an end. Looking for one could read much more than a search with a limit.
-	if s.wanted.ToTime == nil && s.wanted.ToOffset == nil && s.atLimit != nil && s.atLimit() {
-		return
-	}
 	found := inspect.LookUpEach(targets, func(t target.Target) *target.Omission {
 		x, err := s.compaction.Omission(s.FS, t, s.settings, s.wanted.Range, s.zone)
 		if err != nil {

@@ -305,38 +305,15 @@ func compactedNode(t *testing.T, policy string, records ...string) searchNode {
 	return n
 }
 
-func TestRangeThatABackfillMayHaveReplacedIsPartial(t *testing.T) {
-	for records, partial := range map[string]bool{
-		"a@1 b@20 c@21 d@22 c@2 e@23":    true,
-		"a@1 c@20 b@21 c@2":              true,
-		"a@1 b@20 x@2 c@21 d@22 c@3":     true,
-		"a@1 b@20 c@21 d@2":              false, // nothing is missing
-		"a@1 b@20 x@2 c@21 c@22":         false, // a record replaces only earlier ones
-		"a@1 a@2 x@3 b@20 c@21 d@4 e@22": false, // the gap is before the range
-		"a@1 a@2 b@20 c@21 b@22 c@23":    false,
-	} {
-		n := compactedNode(t, "compact", strings.Fields(records)...)
-		check := func(source string) {
-			from := fmt.Sprint("cat --topic customers --from ", searchEpoch+10_000, " ", source)
-			for _, command := range []string{from, fmt.Sprint(from, " --to ", searchEpoch+60_000), from + " --limit 9"} {
-				if partial {
-					expectOmitted(t, "compacted", "has a timestamp before the range", command)
-				} else {
-					expectComplete(t, command)
-				}
-			}
-			expectComplete(t, from+" --limit 1")
-			expectComplete(t, "cat --topic customers --from 0 "+source)
-		}
-		check(n.dir)
-		alone := t.TempDir() + "/customers-0"
-		must.Succeed(t, os.CopyFS(alone, os.DirFS(n.dir+"/customers-0")))
-		check(alone)
-		b := n.start()
-		check("--bootstrap-server " + b.Addr())
-		hideFindRanges(b)
-		check("--bootstrap-server " + b.Addr())
-	}
+// The result has the current record of each key, unless that record is older than the range.
+func TestRangeUpToTheEndOfACompactedLogIsCompleteDespiteLateRecords(t *testing.T) {
+	n := compactedNode(t, "compact", "a@1", "b@20", "c@21", "d@22", "c@2", "e@23")
+	from := fmt.Sprint("cat --topic customers --from ", searchEpoch+10_000, " ")
+	expectComplete(t, from+n.dir)
+	b := n.start()
+	expectComplete(t, from+"--bootstrap-server "+b.Addr())
+	hideFindRanges(b)
+	expectComplete(t, from+"--bootstrap-server "+b.Addr())
 }
 
 // Kafka does not tell how far the cleaner has come, and the topic's policy is no longer compact.

@@ -11,7 +11,7 @@ import (
 	"tidemark/record"
 )
 
-// Source is a log as [Compaction.Check] reads it: an open log, or files or a cluster that package scan reads.
+// Source is a log as [Compaction.Passed] reads it: an open log, or files or a cluster that package scan reads.
 type Source interface {
 	// Batches yields the headers of the batches that overlap the offsets [from, to). An error ends the iteration. A nil
 	// header without an error stands for corruption that the source has skipped.
@@ -41,96 +41,57 @@ func ReplicaCompaction(checkpointed int64, compacts, policyKnown bool) Compactio
 // Possible reports whether the log may have been compacted.
 func (c Compaction) Possible() bool { return c.CleanedTo != 0 }
 
-// A Verdict says why a range may lack some of its keys. At most one reason is set, and none if the range is complete.
-type Verdict struct {
-	// PassedTo is the offset up to which the log may be compacted, if that is past the end of the range.
-	PassedTo int64
-	// Backfill is the offset of a record that is older than the range, but may have replaced a record in it.
-	Backfill int64
-}
-
-// gapSearchOffsets limits the search for a gap past the first record that may have replaced another, if the log may not
-// be compacted at all. No index counts records, so a search without a limit would read the rest of any ordinary log.
+// gapSearchOffsets limits the search for a gap past the end of a range, if the log may not be compacted at all. No index
+// counts records, so a search without a limit would read the rest of any ordinary log.
 const gapSearchOffsets = 10_000
 
-// Check tells whether compaction may have removed a record of a range in favor of one outside it. The range consists of
-// the offsets and times of r, and the log ends at the offset end.
+// Passed returns the offset up to which a log may be compacted, if compaction has passed the end of a range. Records
+// after the range may then have replaced records in it. Otherwise it returns 0. The range consists of the offsets and
+// times of r, and the log ends at the offset end. A range that reaches the end of the log is complete, because it has
+// every key whose current record is in the range.
 //
-// The cleaner's position decides whether compaction has passed the end of the range. Where that position is unknown,
-// and for a backfill, a gap in the offsets counts as evidence. The time of a removed record is lost, so a gap counts
-// only from the last record before the range on. Otherwise no time range of a compacted log would be complete.
-func (c Compaction) Check(log Source, r filter.Filter, end int64) (v Verdict, err error) {
+// The cleaner's position decides. Where that is unknown, a gap in the offsets counts as evidence.
+func (c Compaction) Passed(log Source, r filter.Filter, end int64) (cleanedTo int64, err error) {
 	if c.CleanedTo >= 0 {
 		end = min(end, c.CleanedTo)
 	}
 	r.To = min(r.To, end)
 	if r.From >= r.To {
-		return v, nil
+		return 0, nil
 	}
 	first := r.From
 	if r.Earliest > math.MinInt64 {
 		if first, err = firstAt(log, r.Earliest, r.From, r.To); err != nil || first >= end {
-			return v, err
+			return 0, err
 		}
 	}
 	if c.CleanedTo < 0 && c.Known && !c.Compacts {
 		// The policy may have changed. The search has seen no gap from its first record on, so only one before it is left.
 		if first == r.From {
-			return v, nil
+			return 0, nil
 		}
-		if gap, err := gapInRange(log, r, first, first+1); err != nil || gap < 0 {
-			return v, err
+		if found, err := hasGapInRange(log, r, first, first+1); err != nil || !found {
+			return 0, err
 		}
 	}
 	after := r.To // becomes the offset of the first record after the range
 	if r.Latest < math.MaxInt64 {
-		if after, err = firstAt(log, r.Latest+1, first, r.To); err != nil {
-			return v, err
-		}
+		after, err = firstAt(log, r.Latest+1, first, r.To)
 	}
-	if after >= end {
-		v.Backfill, err = c.findBackfill(log, r, first, end)
-		return v, err
-	}
-	if c.CleanedTo < 0 {
-		if gap, err := gapInRange(log, r, first, c.gapSearchEnd(after, end)); err != nil || gap < 0 {
-			return v, err
-		}
-	}
-	return Verdict{PassedTo: end}, nil
-}
-
-// gapSearchEnd returns how far to look for a gap, given the first record that may have replaced another.
-func (c Compaction) gapSearchEnd(replacement, end int64) int64 {
-	if c.CleanedTo < 0 && !c.Known {
-		return min(end, replacement+gapSearchOffsets)
-	}
-	return end
-}
-
-// findBackfill returns the offset of a record that is older than a range, and follows both its first record and a gap.
-// It returns 0 if there is none. It begins with the timestamps, because the indexes usually rule out such a record.
-func (c Compaction) findBackfill(log Source, r filter.Filter, first, end int64) (int64, error) {
-	if r.Earliest == math.MinInt64 {
-		return 0, nil
-	}
-	older := filter.Offsets(first, end)
-	older.Latest = r.Earliest - 1
-	offset, err := log.First(older)
-	if err != nil || offset >= end {
+	if err != nil || after >= end {
 		return 0, err
 	}
-	gap, err := gapInRange(log, r, first, c.gapSearchEnd(offset, end))
-	if err != nil || gap < 0 {
+	if c.CleanedTo >= 0 {
+		return end, nil
+	}
+	to := end
+	if !c.Known {
+		to = min(to, after+gapSearchOffsets)
+	}
+	if found, err := hasGapInRange(log, r, first, to); err != nil || !found {
 		return 0, err
 	}
-	if gap > offset {
-		older.From = gap
-		if offset, err = log.First(older); err != nil || offset >= end {
-			return 0, err
-		}
-	}
-	return offset, nil
+	return end, nil
 }
 
 // firstAt returns the offset of the first data record in [from, to) with a timestamp at or after ms, or else to.
@@ -140,14 +101,14 @@ func firstAt(log Source, ms, from, to int64) (int64, error) {
 	return log.First(f)
 }
 
-// gapInRange is like firstGap, from the data batch before the first record of a range on. That covers the case that
+// hasGapInRange is like hasGap, from the data batch before the first record of a range on. That covers the case that
 // the first records of the range are gone.
-func gapInRange(log Source, r filter.Filter, first, to int64) (int64, error) {
+func hasGapInRange(log Source, r filter.Filter, first, to int64) (bool, error) {
 	from, err := lastOffsetBefore(log, r, first)
 	if err != nil {
-		return -1, err
+		return false, err
 	}
-	return firstGap(log, from, to)
+	return hasGap(log, from, to)
 }
 
 // lastOffsetBefore returns the last offset of a data batch in [r.From, to), or else r.From.
@@ -170,29 +131,28 @@ func lastOffsetBefore(log Source, r filter.Filter, to int64) (int64, error) {
 	return r.From, nil
 }
 
-// firstGap returns the first of the offsets [from, to) that may have no record, or -1. For a gap inside a batch, that
-// is where the batch begins.
-func firstGap(log Source, from, to int64) (int64, error) {
+// hasGap reports whether one of the offsets [from, to) has no record.
+func hasGap(log Source, from, to int64) (bool, error) {
 	next := from
 	for h, err := range log.Batches(from, to) {
 		switch {
 		case err != nil:
-			return -1, err
+			return false, err
 		case h == nil:
-			next = math.MaxInt64 // the skipped offsets are no gap
+			next = to // the skipped offsets are no gap
 		case h.Count >= 0 && (h.BaseOffset > next || h.Count <= h.LastOffsetDelta()):
-			return max(from, min(next, h.BaseOffset)), nil
+			return true, nil
 		default:
 			next = h.NextOffset()
 		}
 	}
-	return -1, nil
+	return false, nil
 }
 
 // LargestTimestamp returns the largest timestamp of the records below an offset, or -1. It calls read, which must pass
 // the timestamp of each data record that matches a filter to visit.
 //
-// Compaction has not passed the end of a range that includes the largest timestamp below [Verdict.PassedTo].
+// After [Compaction.Passed], a range is complete if it includes the largest timestamp below the returned offset.
 func LargestTimestamp(end int64, read func(f filter.Filter, visit func(ms int64)) error) (int64, error) {
 	// The last records usually have the largest timestamp, which lets the indexes skip the others.
 	const lastOffsets = 64
@@ -207,24 +167,24 @@ func LargestTimestamp(end int64, read func(f filter.Filter, visit func(ms int64)
 	return largest, err
 }
 
-// CheckLog applies [Compaction.Check] to an open log. If compaction has passed the end of the range, it also returns
-// the earliest time at which a range can end and still have a record for each of its keys.
+// EarliestCompleteEnd applies [Compaction.Passed] to an open log. If compaction has passed the range, it returns the
+// earliest time at which a range can end and still have a record for each of its keys. Otherwise it returns 0.
 //
 // Corruption is an error, unless nothing suggests that the log is compacted at all.
-func (c Compaction) CheckLog(ctx context.Context, log *commitlog.Reader, r filter.Filter, end int64,
-) (_ Verdict, earliestEndMs int64, _ error) {
+func (c Compaction) EarliestCompleteEnd(ctx context.Context, log *commitlog.Reader, r filter.Filter, end int64,
+) (ms int64, _ error) {
 	source := openLog{ctx: ctx, log: log, skipsCorruption: c.CleanedTo < 0 && !c.Known}
-	v, err := c.Check(source, r, end)
-	if err != nil || v.PassedTo == 0 {
-		return v, 0, err
+	cleanedTo, err := c.Passed(source, r, end)
+	if err != nil || cleanedTo == 0 {
+		return 0, err
 	}
-	largest, err := LargestTimestamp(v.PassedTo, func(f filter.Filter, visit func(int64)) error {
+	largest, err := LargestTimestamp(cleanedTo, func(f filter.Filter, visit func(int64)) error {
 		return source.search(f, func(_ *commitlog.Batch, r *record.Record) bool {
 			visit(r.Timestamp)
 			return true
 		})
 	})
-	return v, largest + 1, err
+	return largest + 1, err
 }
 
 // openLog is the [Source] of an open log.
