@@ -165,7 +165,7 @@ part-seeds part-overlaps: GOTEST += -timeout 0
 
 part-seeds: export TIDEMARK_SCALE ?= 50
 part-seeds:
-	$(GOTEST) -tags synctests -run '^Test((Random|RandomPartial|BackupDuring)Faults|RandomRestarts)$$' ./test/sim/...
+	$(GOTEST) -tags synctests -run '^Test((Random|RandomPartial|BackupDuring|ReplayDuring)Faults|RandomRestarts)$$' ./test/sim/...
 
 part-overlaps: export TIDEMARK_SCALE ?= 84
 part-overlaps:

@@ -20,7 +20,7 @@ import (
 type seedPlan struct {
 	basicFaults, partialFaults int
 	tieredOneIn, securedOneIn  int
-	overlapping                bool
+	overlapping, replays       bool
 }
 
 func TestRandomFaults(t *testing.T) {
@@ -35,6 +35,11 @@ func TestRandomPartialFaults(t *testing.T) {
 // TestOverlappingFaults goes through the kinds of cluster.Overlaps, one for each seed.
 func TestOverlappingFaults(t *testing.T) {
 	runSeeds(t, 12, seedPlan{overlapping: true, tieredOneIn: 10, securedOneIn: 50})
+}
+
+// TestReplayDuringFaults runs "log replay" again and again, with --catch-up if the seed is odd.
+func TestReplayDuringFaults(t *testing.T) {
+	runSeeds(t, 2, seedPlan{basicFaults: 4, partialFaults: 1, tieredOneIn: 10, securedOneIn: 50, replays: true})
 }
 
 // runSeeds lets each seed choose a cluster and its faults. A seed does not fix the order in which goroutines run, so a
@@ -55,6 +60,9 @@ func runSeeds(t *testing.T, seeds int, plan seedPlan) {
 				c.Launch(t)
 				faults := c.StartFaultRun(t, "ledger", rng)
 				defer counts.add(faults.Counts)
+				if plan.replays {
+					faults.StartReplays(seed%2 == 1)
+				}
 				if plan.overlapping {
 					faults.InjectOverlapping(overlap)
 				}

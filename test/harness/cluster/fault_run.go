@@ -22,6 +22,7 @@ type FaultRun struct {
 
 	remote      *Workload          // on a tiered topic; nil if the cluster has no store
 	compacted   *compactedWorkload // nil if the cluster has Java nodes
+	replays     *replayWorkload    // nil before StartReplays
 	t           *testing.T
 	rng         *rand.Rand
 	storeFaults []storeFault // those that have not had their turn yet
@@ -82,6 +83,9 @@ func (r *FaultRun) Inject(f Fault, among []*Node) {
 func (r *FaultRun) Check() {
 	r.t.Helper()
 	r.Cluster.Logf(r.t, "checking after the faults %v", r.Counts)
+	if r.replays != nil {
+		r.replays.verify(r.t)
+	}
 	if r.compacted != nil {
 		r.compacted.verify(r.t)
 	}
@@ -104,6 +108,9 @@ func (r *FaultRun) topics() []string {
 	}
 	if r.compacted != nil {
 		topics = append(topics, r.compacted.Topic)
+	}
+	if r.replays != nil {
+		topics = append(topics, r.replays.Topic)
 	}
 	return topics
 }
