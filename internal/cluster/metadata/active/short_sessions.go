@@ -24,6 +24,7 @@ const (
 // shortSession is the part of a session that detects a silent broker early. It is guarded by sessions.mu.
 type shortSession struct {
 	granted   bool
+	frequent  bool      // the last heartbeat closely followed the one before, as it can without a short session too
 	pending   int       // heartbeats in progress; the broker sends the next one only after the response
 	responded time.Time // when the last heartbeat was completed
 
@@ -41,9 +42,10 @@ func (s *shortSession) silence(now time.Time) time.Duration {
 
 func (s *shortSession) isLate(now time.Time) bool { return s.silence(now) > lateAfter }
 
-// isInterrupted is like isLate, but also holds if the heartbeat has arrived, and is still waiting for its response.
+// isInterrupted is like isLate, but also holds if the heartbeat has arrived, and is still waiting for its response. It
+// includes a broker that has given up its short session because of writes with acks=1.
 func (s *shortSession) isInterrupted(now time.Time) bool {
-	return s.granted && !s.responded.IsZero() && now.Sub(s.responded) > lateAfter
+	return (s.granted || s.frequent) && !s.responded.IsZero() && now.Sub(s.responded) > lateAfter
 }
 
 func (s *shortSession) timeout(now time.Time) time.Duration {
@@ -64,6 +66,7 @@ func (s *shortSession) noteArrival(now time.Time) {
 		s.extension = 2 * delay
 		s.extendedAt = now
 	}
+	s.frequent = now.Sub(s.responded) <= lateAfter
 	s.pending++
 }
 

@@ -40,6 +40,17 @@ func TestShortSessions(t *testing.T) {
 			n.elect()
 			n.opts.FastFailover = true
 		}, 5},
+		"all brokers silent, most of them after writes with acks=1": {func(n *node) {
+			n.passTicks(2, 3)
+			must.Succeed(t, n.submit(n.heartbeatOf(1)), n.submit(n.heartbeatOf(2)))
+			n.passTicks(50)
+		}, 21},
+		"most brokers have Kafka's heartbeat interval": {func(n *node) {
+			for range 3 {
+				must.Succeed(t, n.submit(n.heartbeatOf(1)), n.submit(n.heartbeatOf(2)))
+				n.passTicks(19, 3)
+			}
+		}, 20},
 		"slow response": {func(n *node) {
 			n.confirming = func(context.Context) error { n.confirming = nil; n.passTicks(40, 1, 2); return nil }
 			n.passTicks(1, 3)
