@@ -31,6 +31,31 @@ func TestSilentNode(t *testing.T) {
 	})
 }
 
+// Two of the four brokers give up their short sessions. If the controller fenced the other two before it is replaced,
+// its own broker would remain as the only in-sync replica.
+func TestUnreachableActiveControllerDuringWritesWithLeaderAcks(t *testing.T) {
+	run(t, cluster.Options{Combined: cluster.AllGo, Brokers: []cluster.Program{cluster.Go}},
+		func(t *testing.T, c *cluster.Cluster) {
+			c.AwaitVoters(t)
+			active := c.ActiveController(t)
+			others := c.Others(active)
+			c.CreateTopic(t, "acks-1", nil, []int32{active.ID, others[0].ID}, []int32{others[0].ID, active.ID})
+			c.CreateTopic(t, "acks-all", map[string]string{"min.insync.replicas": "2"}, []int32{active.ID, others[1].ID, 4})
+			client := c.Client(t, kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite(),
+				kgo.RecordPartitioner(kgo.ManualPartitioner()))
+			must.Succeed(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "acks-1"},
+				&kgo.Record{Topic: "acks-1", Partition: 1}).FirstErr())
+			time.Sleep(3 * time.Second)
+			c.BlockIncoming(active)
+			time.Sleep(10 * time.Second)
+			metadata := must.Value(others[0].Metadata(t.Context(), "acks-all"))
+			if p := metadata.Topics[0].Partitions[0]; p.Leader != others[1].ID {
+				t.Errorf("got %+v, want the leader %d", p, others[1].ID)
+			}
+			c.Heal()
+		})
+}
+
 func wantFastFailover(t *testing.T, c *cluster.Cluster, n *cluster.Node) {
 	const topic = "silent"
 	replicas := []int32{n.ID}
