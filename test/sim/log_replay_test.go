@@ -88,11 +88,14 @@ func TestReplayChecksItsAccessToTheTargetFirst(t *testing.T) {
 		c.CreateTopic(t, "orders", nil, []int32{1})
 		c.CreateTopic(t, "orders-existing", nil, []int32{1})
 		c.FillTopic(t, "orders", 3)
-		for _, operation := range []string{"Write", "Read"} {
+		for operation, printed := range map[string]string{"Write": "WRITE", "Read": "READ",
+			"DescribeConfigs": "DESCRIBE_CONFIGS"} {
 			acl("--add", "--deny-principal", operation, "orders-")
 			for _, flags := range []string{"orders-existing", "orders-new", "orders-new --apply"} {
 				r := readCluster(t, c, "replay --topic orders --as "+flags, nil)
-				if r.Exit != 2 || !strings.Contains(r.Stderr, "may not "+strings.ToLower(operation)) {
+				// An existing topic fails earlier, when its configs are read.
+				named := strings.Contains(r.Stderr, "permission "+printed) || strings.Contains(r.Stderr, "needs "+operation)
+				if r.Exit != 2 || !named {
 					t.Errorf("%s without %s: got %+v", flags, operation, r)
 				}
 			}

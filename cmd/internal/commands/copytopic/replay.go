@@ -228,7 +228,15 @@ func (r *Replay) Write(ctx context.Context, partial string, heldBack bool,
 	if err != nil || r.remaining.total() == 0 {
 		return err
 	}
-	err = r.writeRemaining(ctx, progress)
+	err = r.writeAndSave(ctx, progress)
+	if errors.Is(err, ErrOtherRun) {
+		return r.checkLateBatches(ctx)
+	}
+	return err
+}
+
+func (r *Replay) writeAndSave(ctx context.Context, progress func(int64) (func(int64), func())) error {
+	err := r.writeRemaining(ctx, progress)
 	if err == nil {
 		err = r.verify(ctx)
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"tidemark/cmd/internal/cli"
+	"tidemark/cmd/internal/client/clusterlog"
 	"tidemark/internal/human"
 	"tidemark/internal/offline/scan"
 )
@@ -57,10 +58,7 @@ func (r *Replay) locate(reader *topicReader, p *partition) error {
 		p.checkpoint = saved
 		p.Sent = slices.Clone(saved.Sent)
 	}
-	if r.hasAll(p) && !otherPlan {
-		return r.checkWritten(reader, p)
-	}
-	if err := r.checkHolds(reader, p); err != nil {
+	if err := r.checkHolds(reader, p); err != nil || r.hasAll(p) && !otherPlan {
 		return err
 	}
 	existing := r.target.offsets[p.id]
@@ -99,20 +97,32 @@ func (r *Replay) checkHolds(reader *topicReader, p *partition) error {
 	return err
 }
 
-// checkWritten also looks for duplicates after the last record, because a batch of another run can arrive late.
-func (r *Replay) checkWritten(reader *topicReader, p *partition) error {
-	if err := r.checkHolds(reader, p); err != nil || p.Records == 0 {
-		return err
+// checkLateBatches is for a run that another one has stopped, and whose last batches may have arrived after those of
+// the other. A broker accepts them again if it has forgotten the producer in between, as it can if the records are old.
+func (r *Replay) checkLateBatches(ctx context.Context) error {
+	err := r.target.findOffsets(ctx)
+	if err == nil {
+		err = r.eachInTarget(ctx, func(reader *topicReader, p *partition) error {
+			saved := r.store.saved[p.id]
+			if saved.Sent == nil {
+				return nil
+			}
+			_, err := reader.findWritten(&partition{id: p.id, checkpoint: saved}, r.target.offsets[p.id])
+			return err
+		})
 	}
-	return reader.checkOrder(p.id, p.checkpoint, r.target.offsets[p.id])
+	if errors.Is(err, errMisplaced) {
+		return inexact(err)
+	}
+	return ErrOtherRun
 }
 
-// verify notices if the target has lost records during this run, as it can in a power loss, or has got some twice.
+// verify notices if the target has lost records during this run, as it can in a power loss.
 func (r *Replay) verify(ctx context.Context) error {
 	if err := r.awaitOffsets(ctx, func(p *partition) int64 { return p.TargetOffset }); err != nil {
 		return err
 	}
-	return inexact(r.eachInTarget(ctx, r.checkWritten))
+	return inexact(r.eachInTarget(ctx, r.checkHolds))
 }
 
 // hasRemoved reports whether retention or compaction has removed a whole batch among some offsets.
@@ -153,12 +163,19 @@ func (r *Replay) checkNoEarlierRun(ctx context.Context) error {
 		if selected.earliestMs >= 0 && !r.options.NewTimestamps {
 			q.Earliest, q.Latest = selected.earliestMs, selected.latestMs
 		}
-		return eachBatch(log, q, func(b fetchedBatch) error {
-			if r.plan.isOwn(b.ProducerID) {
-				return scan.ErrStop
+		for {
+			err := eachBatch(log, q, func(b fetchedBatch) error {
+				if r.plan.isOwn(b.ProducerID) {
+					return scan.ErrStop
+				}
+				return nil
+			})
+			deleted, ok := errors.AsType[*clusterlog.DeletedError](err)
+			if !ok {
+				return err
 			}
-			return nil
-		})
+			q.From = deleted.To // retention has run on the target since its offsets were looked up
+		}
 	})
 	if !errors.Is(err, scan.ErrStop) {
 		return err

@@ -27,12 +27,17 @@ func (r *Replay) findConfigs(ctx context.Context) (err error) {
 		return err
 	}
 	r.configs, _, err = r.target.describeConfigs(ctx)
-	if o := r.options; err == nil || denied(err) && o.AllowDeletion && o.NewTimestamps && o.Overwrite {
+	if err == nil || denied(err) && r.options.skipsConfigChecks() {
 		return nil
 	}
 	return fmt.Errorf("cannot tell whether topic %s keeps the records and their timestamps: %w; that needs "+
 		"DescribeConfigs on the topic. To replay without the check, pass --allow-deletion, --new-timestamps and "+
 		"--overwrite", r.target.name, err)
+}
+
+// skipsConfigChecks reports whether the user accepts any configs of the target.
+func (o ReplayOptions) skipsConfigChecks() bool {
+	return o.AllowDeletion && o.NewTimestamps && o.Overwrite
 }
 
 // planner ignores the retention of the source. Selected records that are past it may be kept there by newer ones in
@@ -129,7 +134,11 @@ func (r *Replay) hasOtherRecords() bool {
 
 // checkAccess returns an error if the target, which need not exist yet, would not let the user write the records.
 func (r *Replay) checkAccess(ctx context.Context) error {
-	if err := r.target.checkOperations(ctx, kmsg.ACLOperationWrite, kmsg.ACLOperationRead); err != nil || r.resumed {
+	needed := []kmsg.ACLOperation{kmsg.ACLOperationWrite, kmsg.ACLOperationRead}
+	if !r.options.skipsConfigChecks() {
+		needed = append(needed, kmsg.ACLOperationDescribeConfigs)
+	}
+	if err := r.target.checkOperations(ctx, needed...); err != nil || r.resumed {
 		return err
 	}
 	_, err := r.target.initProducer(ctx) // a producer id that is never used has no effect

@@ -9,7 +9,6 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -122,8 +121,7 @@ func (t *topic) checkOperations(ctx context.Context, needed ...kmsg.ACLOperation
 		}
 		for _, o := range needed {
 			if !allows(o) {
-				return fmt.Errorf("the user may not %s topic %s: %w", strings.ToLower(o.String()), t.name,
-					kerr.TopicAuthorizationFailed)
+				return fmt.Errorf("the user lacks the permission %s on topic %s: %w", o, t.name, kerr.TopicAuthorizationFailed)
 			}
 		}
 		return nil

@@ -106,12 +106,7 @@ func (w *writer) attempt(ctx context.Context, p *partition, batches []batch) ([]
 	sending, stop := context.WithCancel(ctx)
 	defer stop()
 	go w.target.watchLeader(sending, p.id, leader.ID, func() { line.fail(kerr.NotLeaderForPartition) })
-	unconfirmed, err := p.send(ctx, line, batches)
-	if err := w.checkSkipped(ctx, w.target.admin.Broker(leader.ID), p, intent); err != nil {
-		p.checkpoint, p.pipeline, p.checkedAt = intent, nil, time.Time{} // the next attempt or run reads them again
-		return batches, err
-	}
-	return unconfirmed, err
+	return p.send(ctx, line, batches)
 }
 
 // number gives the batches their sequence numbers.

@@ -148,30 +148,8 @@ func (r *topicReader) findWritten(p *partition, existing offsetRange) (others bo
 	return others, err
 }
 
-// checkOrder returns errMisplaced if a batch after a checkpoint repeats sequence numbers of its producer. A broker
-// accepts that from one run if it has forgotten the producer since the batches of another.
-func (r *topicReader) checkOrder(id int32, c checkpoint, existing offsetRange) error {
-	_, err := r.findWritten(&partition{id: id, checkpoint: c}, existing)
-	return err
-}
-
 // isReplay reports whether both other runs and other clients may write to a partition.
 func (w *writer) isReplay(p *partition) bool { return w.sharesProducer && !p.exclusive }
-
-// checkSkipped reads the target if the batches since a checkpoint have not followed each other directly, because the
-// offsets between them may hold the same records from another run.
-func (w *writer) checkSkipped(ctx context.Context, leader kmsg.Requestor, p *partition, since checkpoint) error {
-	if !w.isReplay(p) || p.TargetOffset-since.TargetOffset == p.Records-since.Records {
-		return nil
-	}
-	start, err := w.target.listOffset(ctx, leader, p.id, consumer, earliest)
-	if err != nil {
-		return err
-	}
-	reader := w.target.newReader(ctx)
-	defer reader.close()
-	return reader.checkOrder(p.id, since, offsetRange{start, p.TargetOffset})
-}
 
 // holds reports whether the target has the last record of a checkpoint with the right sequence number, which proves all
 // earlier ones. If that record has no sequence number, or retention or compaction may have removed it, the result is

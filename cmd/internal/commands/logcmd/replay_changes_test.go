@@ -42,6 +42,21 @@ func TestReplayOfASourceThatLosesRecordsAfterTheSurvey(t *testing.T) {
 	s.expectRecords("b", slices.Concat(want[:20], want[40:80], want[100:])...)
 }
 
+func TestReplayToATargetThatLosesRecordsDuringItsCheck(t *testing.T) {
+	t.Parallel()
+	s := newReplayScene(t)
+	s.create("a", 1)
+	s.create("b", 1)
+	older, want := s.fill("b", 1, 5), s.fill("a", 1, 3)
+	s.broker.Inject(kmsg.Fetch, tidemarktest.Fault{Topic: "b", Times: 1,
+		Hook: func(context.Context, *tidemarktest.Request) kmsg.Response {
+			s.deleteBefore("b", 0, 2)
+			return nil
+		}})
+	s.expect("--topic a --as b --apply", 0, "wrote 3 records")
+	s.expectRecords("b", slices.Concat(older[2:], want)...)
+}
+
 // The broker still remembers the producer of the first replay.
 func TestNewReplayAfterTheGroupsWereDeleted(t *testing.T) {
 	t.Parallel()

@@ -52,9 +52,7 @@ func TestReplayNoticesDuplicatesOfAForgottenProducer(t *testing.T) {
 					return len(described.SortedProducers()) == 0
 				})
 			})
-			for range 2 {
-				s.expect(flags, 2, "twice or out of order", "pass --as")
-			}
+			s.expect(flags, 2, "twice or out of order", "pass --as")
 		})
 	}
 }
