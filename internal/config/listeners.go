@@ -130,7 +130,8 @@ func parsePairs(name, text string) (map[string]string, error) {
 	for _, pair := range SplitList(strings.TrimSpace(text)) {
 		i := strings.LastIndexByte(pair, ':')
 		if i < 0 {
-			return nil, invalidConfig("Error parsing configuration property '%s': begin 0, end -1, length %d", name, len(pair))
+			return nil, invalidConfig("Error parsing configuration property '%s': Range [0, -1) out of bounds for length %d",
+				name, len(pair))
 		}
 		pairs[strings.TrimSpace(pair[:i])] = strings.TrimSpace(pair[i+1:])
 	}

@@ -28,6 +28,11 @@ var chainDifferences = map[string]string{
 	"second issuer excludes all that is permitted": "--",
 	"leaf: underscore in a PrintableString":        "--",
 	"leaf: large number in an identifier":          "--",
+
+	// Kafka also runs on Java 17, which accepts these.
+	"leaf: SHA-224":            "CS",
+	"10 certificates":          "CS",
+	"host in DNS name *.*.org": "CS",
 }
 
 func TestChainValidationMatchesJava(t *testing.T) {

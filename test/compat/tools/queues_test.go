@@ -62,6 +62,14 @@ func queueLines(text string) (kept []string) {
 			kept = append(kept, queueMasks.ReplaceAllString(line, "$1$2${3}0"))
 		}
 	}
+	isFailure := func(line string) bool { return strings.HasPrefix(line, "* Group '") }
+	if first := slices.IndexFunc(kept, isFailure); first >= 0 {
+		end := first + 1
+		for end < len(kept) && isFailure(kept[end]) {
+			end++
+		}
+		slices.Sort(kept[first:end])
+	}
 	return kept
 }
 

@@ -209,6 +209,7 @@ func (k *Kafka) java(log string, heap []string, main string, args ...string) []s
 	// The archive works only if its jars come first on the class path.
 	all = append(all, "-Dlog4j2.configurationFile="+log+".log4j2.properties", "-Dlog4j2.disable.jmx=true",
 		"-Dlog4j.configuration=file:"+log+".log4j.properties", "-Dfile.encoding=UTF-8",
+		"--enable-native-access=ALL-UNNAMED", // otherwise Java warns on standard error when a library loads native code
 		"-cp", filepath.Join(k.libs, "*")+string(os.PathListSeparator)+k.classes, main)
 	return append(all, args...)
 }
