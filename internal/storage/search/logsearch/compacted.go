@@ -41,8 +41,8 @@ func ReplicaCompaction(checkpointed int64, compacts, policyKnown bool) Compactio
 // Possible reports whether the log may have been compacted.
 func (c Compaction) Possible() bool { return c.CleanedTo != 0 }
 
-// gapSearchOffsets limits the search for a gap past the end of a range, if the log may not be compacted at all. No index
-// counts records, so a search without a limit would read the rest of any ordinary log.
+// gapSearchOffsets limits the search for a gap past the end of a range, if the log may not be compacted at all. No
+// index counts records, so a search without a limit would read the rest of any ordinary log.
 const gapSearchOffsets = 10_000
 
 // Passed returns the offset up to which a log may be compacted, if compaction has passed the end of a range. Records
