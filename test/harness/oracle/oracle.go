@@ -38,6 +38,9 @@ func versionNumbers(version string) []int {
 // CacheEnv is the environment variable that names the cache directory.
 const CacheEnv = "TIDEMARK_ORACLE"
 
+// oldestJava is the release for the brokers that cannot run on the current one. The compiled classes must run on both.
+const oldestJava = "17"
+
 //go:embed runner/Runner.java
 var runnerSource []byte
 
@@ -102,7 +105,7 @@ func prepare(version string) (*Kafka, error) {
 	if err != nil {
 		return nil, err
 	}
-	sum := sha256.Sum256(runnerSource)
+	sum := sha256.Sum256(append([]byte(oldestJava), runnerSource...))
 	k.classes = filepath.Join(home, fmt.Sprintf("runner-%x", sum[:6]))
 	if err := produceOnce(k.classes, k.compile); err != nil {
 		return nil, err
@@ -179,7 +182,7 @@ func (k *Kafka) javac(dir, name string, text []byte, more ...string) error {
 		return err
 	}
 	path := strings.Join(append([]string{filepath.Join(k.libs, "*")}, more...), string(os.PathListSeparator))
-	cmd := exec.Command("javac", "-proc:none", "-cp", path, "-d", dir, source)
+	cmd := exec.Command("javac", "--release", oldestJava, "-proc:none", "-cp", path, "-d", dir, source)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("javac %s: %w\n%s", name, err, out)
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"tidemark/test/harness/must"
 	"tidemark/test/harness/proc"
 )
 
@@ -37,9 +38,22 @@ func (k *Kafka) StartZooKeeper(t testing.TB, dir string, more map[string]string)
 func (k *Kafka) StartInZooKeeperMode(t testing.TB, addr string, settings map[string]string) *Node {
 	t.Helper()
 	n := &Node{Kafka: k, Dir: settings["log.dirs"], Addr: addr, Config: writeProperties(t, settings)}
-	n.Process = proc.Start(t, "kafka-"+k.Version, "java", k.ServerArgs(n.Config, 512)...)
+	n.Process = proc.Start(t, "kafka-"+k.Version, k.brokerJava(t), k.ServerArgs(n.Config, 512)...)
 	n.WaitListening(t, addr)
 	return n
+}
+
+// brokerJava returns the java program for a broker. Before Kafka 3.9.1, its SASL logins fail on Java 24 and later.
+func (k *Kafka) brokerJava(t testing.TB) string {
+	t.Helper()
+	if !Before(k.Version, "3.9.1") {
+		return "java"
+	}
+	program := filepath.Join(must.Value(os.UserCacheDir()), "tidemark-java-"+oldestJava, "bin", "java")
+	if _, err := os.Stat(program); err != nil {
+		t.Fatalf("Kafka %s needs Java %s, which .ci/install provides: %v", k.Version, oldestJava, err)
+	}
+	return program
 }
 
 func writeProperties(t testing.TB, settings map[string]string) string {
