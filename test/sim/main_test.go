@@ -81,6 +81,10 @@ func simulate(t *testing.T, seed uint64, o cluster.Options, test scenarioFunc) {
 		running.Store(c)
 		test(t, c)
 	})
+	// cobra keeps each command that has run in a global map, and with it the cluster that its client has dialed.
+	if c := running.Swap(nil); c != nil {
+		*c = cluster.Cluster{}
+	}
 }
 
 // run is simulate for a scenario that needs a running cluster.
