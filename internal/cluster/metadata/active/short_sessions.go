@@ -3,6 +3,8 @@ package active
 import (
 	"slices"
 	"time"
+
+	"tidemark/internal/cluster/metadata/controller"
 )
 
 // Kafka's session timeout allows for heartbeats that are 2 s apart, and for long garbage collections. A broker that
@@ -71,11 +73,14 @@ func (s *shortSession) noteArrival(now time.Time) {
 }
 
 // suspendShortSession stops the short timeout while a heartbeat is handled.
-func (c *Controller) suspendShortSession(s *session, granted bool) (resume func()) {
+func (c *Controller) suspendShortSession(s *session, h controller.BrokerHeartbeat) (resume func()) {
 	c.sessions.mu.Lock()
 	defer c.sessions.mu.Unlock()
 	s.short.noteArrival(c.opts.Clock())
-	s.short.granted = granted
+	s.short.granted = h.ShortSession
+	if h.WantShutdown { // the silence that follows says nothing about the network
+		s.short.frequent = false
+	}
 	return func() {
 		c.sessions.mu.Lock()
 		defer c.sessions.mu.Unlock()

@@ -72,3 +72,17 @@ func TestShortSessions(t *testing.T) {
 		n.expectFenced(name+", a tick later", 3)
 	}
 }
+
+func TestBrokerThatHasShutDownDoesNotCountAsInterrupted(t *testing.T) {
+	n := newNode(t, vfs.NewMem(), 2, 3)
+	n.opts.FastFailover = true
+	n.serve(1, 2, 3)
+	n.passTicks(30, 1, 2, 3)
+	last := n.heartbeatOf(2)
+	last.WantShutdown = true
+	must.Succeed(t, n.submit(last))
+	n.passTicks(21, 1)
+	if !n.Image().Broker(3).Fenced {
+		t.Error("broker 3 is not fenced")
+	}
+}

@@ -26,7 +26,7 @@ func (c *Controller) Submit(ctx context.Context, cmd controller.Command, _ auth.
 		arrived := c.opts.Clock()
 		s := c.touchSession(cmd, arrived) // before any wait, so that a slow disk does not end the session
 		cmd.ShortSession = cmd.ShortSession && c.allowsShortSessions(c.opts.Consensus.Peers())
-		resume := c.suspendShortSession(s, cmd.ShortSession)
+		resume := c.suspendShortSession(s, cmd)
 		defer resume()
 		run = func() (any, error) { return c.heartbeat(cmd, arrived) }
 	case controller.ElectLeaders:
