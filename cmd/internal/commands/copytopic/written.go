@@ -31,6 +31,9 @@ var (
 
 func lostError(lost offsetRange) error { return fmt.Errorf("%w, at its %v", errLost, lost) }
 
+// wasDeleted reports whether a read has failed because the log start offset has passed it.
+func wasDeleted(err error) bool { return errors.As(err, new(*clusterlog.DeletedError)) }
+
 // written advances past n records that end at a target offset, provided that they fit before it.
 func (p *partition) written(n, targetEnd int64) error {
 	if targetEnd-n < p.TargetOffset {
@@ -89,6 +92,9 @@ func (w *writer) checkTarget(ctx context.Context, leader kmsg.Requestor, p *part
 	}
 	if p.Sent != nil || w.sharesProducer {
 		err = w.readTarget(ctx, p, existing)
+	}
+	if wasDeleted(err) { // the next attempt looks up the new start offset
+		return cli.Temporary(err)
 	}
 	if denied(err) {
 		w.env.Advise("warning: %s-%d: resending the batch from source offset %d may duplicate it if the broker has "+
@@ -177,6 +183,9 @@ func (r *topicReader) holds(id int32, c checkpoint, existing offsetRange, assume
 		}
 		return nil
 	})
+	if wasDeleted(err) {
+		return assumed, nil
+	}
 	if err != nil || found {
 		return own, err
 	}

@@ -57,6 +57,30 @@ func TestReplayToATargetThatLosesRecordsDuringItsCheck(t *testing.T) {
 	s.expectRecords("b", slices.Concat(older[2:], want)...)
 }
 
+// The replay reads the records of other clients before it writes, and its own last record afterwards.
+func TestReplayToATargetThatLosesRecordsWhileItIsRead(t *testing.T) {
+	t.Parallel()
+	for name, after := range map[string]kmsg.Key{"before the write": kmsg.OffsetCommit, "after it": kmsg.Produce} {
+		t.Run(name, func(t *testing.T) {
+			s := newReplayScene(t)
+			s.create("a", 1)
+			s.create("b", 1)
+			s.fill("a", 1, 3)
+			deleteAll := func(context.Context, *tidemarktest.Request) kmsg.Response {
+				s.deleteBefore("b", 0, -1)
+				return nil
+			}
+			s.broker.Inject(after, tidemarktest.Fault{Times: 1,
+				Hook: func(context.Context, *tidemarktest.Request) kmsg.Response {
+					s.fill("b", 1, 2)
+					s.broker.Inject(kmsg.Fetch, tidemarktest.Fault{Topic: "b", Times: 1, Hook: deleteAll})
+					return nil
+				}})
+			s.expect("--topic a --as b --apply", 0, "wrote 3 records")
+		})
+	}
+}
+
 // The broker still remembers the producer of the first replay.
 func TestNewReplayAfterTheGroupsWereDeleted(t *testing.T) {
 	t.Parallel()
