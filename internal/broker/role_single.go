@@ -95,7 +95,6 @@ func (r *singleRole) start(ctx context.Context) (err error) {
 		r.service.Follow(d, image)
 		r.node.Follow(d, image)
 	})
-	r.service.scheduleHighWatermarks()
 
 	if err := r.listen(ctx); err != nil {
 		return err
@@ -107,6 +106,7 @@ func (r *singleRole) start(ctx context.Context) (err error) {
 	if err := r.node.Register(ctx, r.listeners.Clients().Endpoints()); err != nil {
 		return err
 	}
+	r.service.scheduleHighWatermarks() // the first list of synced logs needs the registration
 	if err := r.service.serve(ctx); err != nil {
 		return err
 	}
