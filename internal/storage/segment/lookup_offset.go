@@ -26,7 +26,7 @@ func (s *Segment) Find(offset, end int64) (Location, bool, error) {
 	if at, ok := s.findRecent(offset, end); ok {
 		return at, true, nil
 	}
-	sc, err := s.seek(offset, end, scanOptions{noAdvice: true, intervals: 1, headerOnly: true, skipCorruption: true})
+	sc, err := s.seek(offset, end, scanOptions{noAdvice: true, intervals: 1, skipCorruption: true})
 	if err != nil {
 		return Location{}, false, err
 	}

@@ -26,7 +26,6 @@ type coldSegment struct {
 	cached   map[cachedPage]bool
 	requests int
 	logCalls int // reads of the log, and advice for it
-	logBytes int // of those reads
 }
 
 type cachedPage struct {
@@ -132,7 +131,6 @@ func (f coldSegmentFile) ReadAt(p []byte, pos int64) (n int, err error) {
 	if !strings.HasSuffix(f.name, layout.Log) {
 		return f.File.ReadAt(p, pos)
 	}
-	f.of.logBytes += len(p)
 	for c := f.of; n < len(p); {
 		at := int(pos) + n
 		c.batch.SetBaseOffset(c.offsets[at/len(c.batch)])
@@ -211,21 +209,5 @@ func TestLookupAmongSmallBatchesNeedsOneSystemCall(t *testing.T) {
 			}
 		}
 		s.Release()
-	}
-}
-
-// The fetch that follows reads the batch, so Find would read it a second time.
-func TestFindOfAnIndexedBatchDoesNotReadItsRecords(t *testing.T) {
-	const batches, batchBytes = 20, 6000
-	c := newColdSegment(t, batchBytes, batches*batchBytes, func() (float64, int64) { return 10, 1 })
-	s := c.open(t, 0)
-	defer s.Release()
-	wantFound(t, s, c.times[batches-1], c.offsets[batches-1]) // the first use checks the indexes
-	for _, offset := range c.offsets[1:] {
-		c.logBytes = 0
-		at, _, err := s.Find(offset, c.size())
-		if at.LastOffset != offset || err != nil || c.logBytes > 1024 {
-			t.Fatalf("offset %d: read %d bytes: %+v, %v", offset, c.logBytes, at, err)
-		}
 	}
 }

@@ -39,8 +39,6 @@ type scanOptions struct {
 	hint     index.Hint    // where seek should look in the offset index
 	// intervals is the number of index intervals that a scan from seek usually needs, or 0 if that is unknown.
 	intervals int64
-	// headerOnly means that the scan ends with the header of the batch that holds the offset of the seek.
-	headerOnly bool
 }
 
 // scanner reads the good batches of a part of the log. It adds the segment's state to a batchlog.Reader: with

@@ -53,10 +53,7 @@ func (sc *scanner) openAt(s *Segment, offsets *index.OffsetIndex, offset, end in
 	}
 	*sc = s.scan(e.Pos, end, o)
 	sc.entry = e
-	if onlyNeedsEntry := ok && o.headerOnly && e.Offset == offset; !onlyNeedsEntry {
-		err = sc.prefetchStart(min(in.End, end) - e.Pos)
-	}
-	if ok && err == nil {
+	if err = sc.prefetchStart(min(in.End, end) - e.Pos); ok && err == nil {
 		err = sc.confirmEntry()
 	}
 	if err != nil {
