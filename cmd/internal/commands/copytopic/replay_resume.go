@@ -114,6 +114,9 @@ func (r *Replay) checkLateBatches(ctx context.Context) error {
 	if errors.Is(err, errMisplaced) {
 		return inexact(err)
 	}
+	if err != nil {
+		r.env.Advise("warning: could not check whether this run and the other one have written the same records: %v", err)
+	}
 	return ErrOtherRun
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -55,6 +56,29 @@ func TestReplayNoticesDuplicatesOfAForgottenProducer(t *testing.T) {
 			s.expect(flags, 2, "twice or out of order", "pass --as")
 		})
 	}
+}
+
+func TestReplayReportsAFailedCheckForDuplicates(t *testing.T) {
+	t.Parallel()
+	s := newReplayScene(t)
+	s.create("a", 1)
+	s.create("b", 1)
+	s.fill("a", 1, 3)
+	const flags = "--topic a --as b --apply"
+	s.delayProduce(func() {
+		if output, status := s.replay(flags); status != 0 {
+			t.Error(output)
+		}
+		var offsetsWereRead atomic.Bool
+		s.broker.Inject(kmsg.OffsetFetch, tidemarktest.Fault{
+			Hook: func(context.Context, *tidemarktest.Request) kmsg.Response {
+				offsetsWereRead.Store(true) // this is how the run learns of the other one
+				return nil
+			}})
+		s.broker.Inject(kmsg.Fetch, tidemarktest.Fault{Err: kerr.TopicAuthorizationFailed,
+			Match: func(*tidemarktest.Request) bool { return offsetsWereRead.Load() }})
+	})
+	s.expect(flags, 2, "could not check whether this run and the other one", "another run of this replay")
 }
 
 // The first run has written its records, but another one saves a later plan before it can save its checkpoints.
