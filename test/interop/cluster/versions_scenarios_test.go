@@ -84,7 +84,12 @@ func whyScenario(t *testing.T, c *cluster.Cluster) {
 			"No problems found", "node 1, because it runs Kafka", "node 101, because it runs Kafka")
 	})
 	n.AwaitPage(t, "/?view=nodes", http.StatusOK, "runs Kafka", n.Dir(), c.Broker(3).Dir())
-	n.AwaitPage(t, "/?topic="+w.Topic+"&header=absent", http.StatusOK, "The search is complete", "covered 3 partitions")
+	search := "/?topic=" + w.Topic + "&header=absent"
+	// Kafka leads partition 0, so the search has to read it from a follower.
+	n.AwaitPage(t, search, http.StatusOK, "The search is not complete", "records of partition 0 may be missing")
+	for _, partition := range []string{"1", "2"} {
+		n.AwaitPage(t, search+"&partition="+partition, http.StatusOK, "The search is complete", "covered 1 partition")
+	}
 	w.Check(t)
 }
 
