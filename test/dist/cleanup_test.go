@@ -49,9 +49,12 @@ func (p project) testEnding(t *testing.T, e ending) {
 	check(t, err)
 	target := owner.Process.Pid
 	if e.signal != 0 {
-		if left := leftIn(t, temporary); len(left) != 2 {
-			t.Fatalf("want a directory and a broker, found %q", left)
-		}
+		eventually.NoError(t, func() error { // Java unlinks the log file only after it has started the broker
+			if left := leftIn(t, temporary); len(left) != 2 {
+				return fmt.Errorf("want a directory and a broker, found %q", left)
+			}
+			return nil
+		})
 		if e.group {
 			target = -target
 		}
