@@ -50,7 +50,7 @@ func TestPython(t *testing.T) {
 	t.Run("platforms", func(t *testing.T) {
 		tags := map[string]string{
 			"linux-amd64": "manylinux2014_x86_64", "linux-arm64": "musllinux_1_1_aarch64",
-			"darwin-amd64": "macosx_14_0_x86_64", "darwin-arm64": "macosx_12_0_arm64",
+			"darwin-amd64": "macosx_14_0_x86_64", "darwin-arm64": "macosx_13_0_arm64",
 		}
 		for _, platform := range platforms() {
 			dir := t.TempDir()

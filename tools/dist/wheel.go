@@ -15,12 +15,12 @@ import (
 	"time"
 )
 
-// wheelTags are the platform tags of each wheel. A static binary runs with any C library, and Go needs macOS 12.
+// wheelTags are the platform tags of each wheel. A static binary runs with any C library, and Go needs macOS 13.
 var wheelTags = map[platform][]string{
 	{"linux", "amd64"}:  {"manylinux2014_x86_64", "manylinux_2_17_x86_64", "musllinux_1_1_x86_64"},
 	{"linux", "arm64"}:  {"manylinux2014_aarch64", "manylinux_2_17_aarch64", "musllinux_1_1_aarch64"},
-	{"darwin", "amd64"}: {"macosx_12_0_x86_64"},
-	{"darwin", "arm64"}: {"macosx_12_0_arm64"},
+	{"darwin", "amd64"}: {"macosx_13_0_x86_64"},
+	{"darwin", "arm64"}: {"macosx_13_0_arm64"},
 }
 
 // buildWheels makes the Python package for each platform.
