@@ -68,7 +68,9 @@ func startKubernetes(t *testing.T) *kubernetes {
 	k.await(t, "kubectl wait --for=condition=Ready node/localhost")
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Log(k.try(kubectl + "get pods,events -o wide; " + kubectl + "logs --prefix --tail 60 -l tidemark/nodes"))
+			t.Log(k.try(kubectl + "get pods,endpointslices,events -o wide; " +
+				kubectl + "logs --prefix --tail 60 -l tidemark/nodes"))
+			t.Log(k.node.try("journalctl --unit kube-proxy --lines 40 --no-hostname; iptables-save | grep tidemark"))
 		}
 	})
 	return k

@@ -43,7 +43,7 @@ cat >/etc/Corefile <<END
 }
 END
 
-modprobe br_netfilter
+modprobe -a br_netfilter nf_conntrack # kube-proxy sets the sysctls of conntrack, maybe before the kubelet has loaded it
 sysctl -qw net.ipv4.ip_forward=1
 ip link add cni0 address 02:00:00:00:00:01 type bridge
 ip address add $gateway/24 dev cni0
