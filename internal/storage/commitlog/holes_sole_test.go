@@ -235,6 +235,32 @@ func TestUnsyncedSegmentOfTheOnlyReplicaIsNoHole(t *testing.T) {
 	})
 }
 
+// The name of an unsynced segment's index has reached the disk, and so has that of the next segment, but not its own.
+func TestIndexOfAnUnsyncedSegmentProvesNoHoleAtTheEnd(t *testing.T) {
+	for name, c := range map[string]struct {
+		recoveryPoint, flushMessages int64
+		lastHasBatches               bool
+		wantEnd                      int64
+		wantHole                     bool
+	}{
+		"only the end is lost":   {8, 1000, false, 8, false},
+		"batches follow":         {8, 1000, true, 15, true},
+		"the segment was synced": {12, 1000, false, 12, true},
+		"each append was synced": {8, 1, false, 12, true},
+	} {
+		r := stoppedSole(t, true, CleanupDelete)
+		r.crashedAt(c.recoveryPoint)
+		r.highWatermark, r.cfg.FlushMessages = c.recoveryPoint, c.flushMessages
+		r.remove(layout.Log, 8)
+		if !c.lastHasBatches {
+			must.Succeed(t, vfs.WriteFileAtomic(r.mem, segmentPath(12, layout.Log), make([]byte, 8192)))
+		}
+		if l := r.opened().log; l.EndOffset() != c.wantEnd || l.HasHoles() != c.wantHole {
+			t.Errorf("%s: the log ends at %d, with the holes %v", name, l.EndOffset(), l.Holes())
+		}
+	}
+}
+
 func (r *replicaLog) logSize(base int64) int64 {
 	return must.Value(r.mem.Stat(segmentPath(base, layout.Log))).Size()
 }

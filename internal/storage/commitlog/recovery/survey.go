@@ -28,9 +28,10 @@ type Survey struct {
 	Known dataloss.Log
 	// RecordedEnd is the highest offset that a checkpoint, a producer snapshot or a leader epoch shows.
 	RecordedEnd int64
-	// Orphans holds the base offsets of the indexes that have no .log file, and OrphanFiles their names.
-	Orphans     []int64
+	// OrphanFiles holds the names of the indexes that have no .log file.
 	OrphanFiles []string
+	// Orphans holds the base offsets of those that show a deleted .log file.
+	Orphans []int64
 
 	// HoleMarkers holds the offsets of the marker files on disk. Discarded is the subset that a repair has left.
 	HoleMarkers, Discarded []int64
