@@ -237,28 +237,52 @@ func TestUnsyncedSegmentOfTheOnlyReplicaIsNoHole(t *testing.T) {
 
 // The name of an unsynced segment's index has reached the disk, and so has that of the next segment, but not its own.
 func TestIndexOfAnUnsyncedSegmentProvesNoHoleAtTheEnd(t *testing.T) {
+	const manifest, seals = testDir + "/" + layout.ManifestFile, testDir + "/" + verification.File
+	last := segmentPath(12, layout.Log)
 	for name, c := range map[string]struct {
-		recoveryPoint, flushMessages int64
-		lastHasBatches               bool
-		wantEnd                      int64
-		wantHole                     bool
+		change  func(r, stopped *replicaLog)
+		wantEnd int64 // there is a hole unless it is 8
 	}{
-		"only the end is lost":   {8, 1000, false, 8, false},
-		"batches follow":         {8, 1000, true, 15, true},
-		"the segment was synced": {12, 1000, false, 12, true},
-		"each append was synced": {8, 1, false, 12, true},
+		"nothing else is left": {func(_, _ *replicaLog) {}, 8},
+		"the manifest lists the earlier segments": {func(r, _ *replicaLog) {
+			sizes := map[int64]int64{0: r.logSize(0), 4: r.logSize(4)}
+			must.Succeed(t, dataloss.Manifest{Sizes: sizes}.Write(r.mem, testDir))
+		}, 8},
+		"a torn batch follows":       {func(r, stopped *replicaLog) { r.copyFile(stopped, last, 0, 62) }, 8},
+		"batches follow":             {func(r, stopped *replicaLog) { r.copyFile(stopped, last, 0, -1) }, 15},
+		"they follow a bad header":   {func(r, stopped *replicaLog) { r.copyFile(stopped, last, 20, -1) }, 15},
+		"the manifest lists it":      {func(r, stopped *replicaLog) { r.copyFile(stopped, manifest, 0, -1) }, 12},
+		"it has a seal":              {func(r, stopped *replicaLog) { r.copyFile(stopped, seals, 0, -1) }, 12},
+		"the recovery point is past": {func(r, _ *replicaLog) { r.point = 12 }, 12},
+		"each append was synced":     {func(r, _ *replicaLog) { r.cfg.FlushMessages = 1 }, 12},
 	} {
-		r := stoppedSole(t, true, CleanupDelete)
-		r.crashedAt(c.recoveryPoint)
-		r.highWatermark, r.cfg.FlushMessages = c.recoveryPoint, c.flushMessages
+		stopped := stoppedSole(t, true, CleanupDelete)
+		r := stopped.clone(t)
+		r.crashedAt(8)
+		r.highWatermark, r.cfg.FlushMessages = 8, 1000
 		r.remove(layout.Log, 8)
-		if !c.lastHasBatches {
-			must.Succeed(t, vfs.WriteFileAtomic(r.mem, segmentPath(12, layout.Log), make([]byte, 8192)))
-		}
-		if l := r.opened().log; l.EndOffset() != c.wantEnd || l.HasHoles() != c.wantHole {
+		must.Succeed(t, vfs.WriteFileAtomic(r.mem, last, make([]byte, 8192)))
+		c.change(r, stopped)
+		if l := r.opened().log; l.EndOffset() != c.wantEnd || l.HasHoles() != (c.wantEnd != 8) {
 			t.Errorf("%s: the log ends at %d, with the holes %v", name, l.EndOffset(), l.Holes())
 		}
+		if c.wantEnd == 8 {
+			must.Succeed(t, r.fetchTo(10), r.close())
+			if rows, err := readAll(r.opened().log); len(rows) != 10 || err != nil {
+				t.Errorf("%s: after two appends and a restart, the log has %d records: %v", name, len(rows), err)
+			}
+		}
 	}
+}
+
+// copyFile copies a file from another log, with zeros before from, and from to on unless that is negative.
+func (r *replicaLog) copyFile(source *replicaLog, name string, from, to int) {
+	data := must.Value(vfs.ReadFile(source.mem, name))
+	clear(data[:from])
+	if to >= 0 {
+		clear(data[to:])
+	}
+	must.Succeed(r.t, vfs.WriteFileAtomic(r.mem, name, data))
 }
 
 func (r *replicaLog) logSize(base int64) int64 {

@@ -107,7 +107,7 @@ type MarkedSegment struct {
 // Each step builds on the earlier ones:
 //
 //  1. An interrupted replacement is completed first, because it changes which segments the log has.
-//  2. Missing and shortened segments get hole markers.
+//  2. Missing and shortened segments get hole markers, unless a crash has taken the end of the log (decideUnwritten).
 //  3. Bad bytes stay, as corrupt, if a good batch follows anywhere in the log, or if the log is known to have been
 //     longer. The log ends at the first other bad byte (decideTails).
 //  4. The log end offset comes from the last batch, unless that would reuse offsets (decideEnd).
@@ -126,6 +126,8 @@ func Decide(s *Survey) (*Plan, error) {
 			p.plan.Recreate = append(p.plan.Recreate, s.Segments[i].Base)
 		}
 	}
+	p.plan.Keep = p.firstOverlap()
+	p.decideUnwritten()
 	if err := p.decideTails(); err != nil {
 		return nil, err
 	}
@@ -174,9 +176,8 @@ func lastWithBatches(segments []Segment) int {
 	return i
 }
 
-// decideTails sets Tails and Keep.
+// decideTails sets Tails, and may lower Keep.
 func (p *planner) decideTails() error {
-	p.plan.Keep = p.firstOverlap()
 	segments := p.kept()
 	if len(segments) == 0 {
 		return nil

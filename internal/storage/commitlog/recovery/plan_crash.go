@@ -32,6 +32,23 @@ func (p *planner) decideTruncation() {
 	}
 }
 
+// decideUnwritten ends an only replica at a segment whose .log file may never have reached the disk, although its index
+// has. If a good batch follows, the file may as well have been deleted, so the segment remains a hole.
+func (p *planner) decideUnwritten() {
+	if len(p.Unrecorded) == 0 || p.AppendsSynced || p.KeepIntact {
+		return
+	}
+	base := slices.Min(p.Unrecorded)
+	hasOtherProof := func(offset int64) bool { return offset >= base && !slices.Contains(p.Unrecorded, offset) }
+	if base < p.firstUnsynced() || len(p.HoleMarkers) > 0 || slices.ContainsFunc(p.Lost, hasOtherProof) {
+		return
+	}
+	if i := p.floor(base); i >= lastWithBatches(p.kept()) {
+		p.plan.Keep = i + 1
+		p.plan.HoleMarkers = slices.DeleteFunc(p.plan.HoleMarkers, func(offset int64) bool { return offset >= base })
+	}
+}
+
 // floor returns the index of the kept segment that holds an offset, or else of the first one.
 func (p *planner) floor(offset int64) int {
 	return max(sort.Search(p.plan.Keep, func(i int) bool { return p.Segments[i].Base > offset })-1, 0)

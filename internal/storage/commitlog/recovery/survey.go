@@ -28,15 +28,16 @@ type Survey struct {
 	Known dataloss.Log
 	// RecordedEnd is the highest offset that a checkpoint, a producer snapshot or a leader epoch shows.
 	RecordedEnd int64
-	// OrphanFiles holds the names of the indexes that have no .log file.
+	// Orphans holds the base offsets of the indexes that have no .log file, and OrphanFiles their names.
+	Orphans     []int64
 	OrphanFiles []string
-	// Orphans holds the base offsets of those that show a deleted .log file.
-	Orphans []int64
 
 	// HoleMarkers holds the offsets of the marker files on disk. Discarded is the subset that a repair has left.
 	HoleMarkers, Discarded []int64
 	// Lost holds one offset for each further loss that the files prove, before the end of the log.
 	Lost []int64
+	// Unrecorded is the subset of Lost that only an index proves.
+	Unrecorded []int64
 	// Changed holds the base offsets of the segments that are missing or shorter than their verification records say.
 	Changed []int64
 	// Undecided means that a transaction's marker may be in corrupt or missing batches.

@@ -47,12 +47,9 @@ func (r *Recovery) manifestOutdated() (bool, error) {
 }
 
 // surveyLosses finds the segments that the small files prove to be missing or shortened, and lists all segments.
-func (r *Recovery) surveyLosses() (err error) {
+func (r *Recovery) surveyLosses() error {
 	s := &r.survey
 	r.collectEvidence()
-	if s.Orphans, err = r.findOrphans(); err != nil {
-		return err
-	}
 	lost, explained, err := r.findLosses()
 	if err != nil {
 		return err
@@ -64,6 +61,9 @@ func (r *Recovery) surveyLosses() (err error) {
 	for _, gap := range lost {
 		s.Lost = append(s.Lost, max(gap.Segment, gap.From, gap.Indexed))
 		missing = append(missing, gap.Segment)
+		if gap.Unrecorded {
+			s.Unrecorded = append(s.Unrecorded, gap.Segment)
+		}
 	}
 	for _, gap := range slices.Concat(lost, explained) {
 		s.Changed = append(s.Changed, gap.Segment)
@@ -107,6 +107,7 @@ func (r *Recovery) collectEvidence() {
 	if !r.found.Has(checkpoint.LeaderEpochFile) {
 		s.Known.Epochs = nil // they were derived from the remaining batches
 	}
+	s.Orphans = r.found.Orphans()
 	s.OrphanFiles = r.found.OrphanFiles()
 	for _, gap := range s.Known.MarkedGaps() {
 		s.HoleMarkers = append(s.HoleMarkers, gap.Segment)
@@ -114,29 +115,6 @@ func (r *Recovery) collectEvidence() {
 	if s.Kind != Replica {
 		s.Discarded = r.o.Dir.DiscardedMarkers(r.found)
 	}
-}
-
-// findOrphans implements [Survey.Orphans]. A power loss can keep the index of an unsynced segment and lose its .log
-// file. If no later segment has a batch, the log has merely lost its end. Otherwise the file may as well have been
-// deleted, so the index counts, and the later batches stay.
-func (r *Recovery) findOrphans() ([]int64, error) {
-	s := &r.survey
-	orphans := r.found.Orphans()
-	synced, _ := slices.BinarySearch(orphans, s.firstUnsynced())
-	if synced == len(orphans) || s.AppendsSynced || s.KeepIntact {
-		return orphans, nil
-	}
-	for _, base := range slices.Backward(r.found.Logs) {
-		if base < orphans[synced] {
-			break
-		}
-		next, err := segment.ScanNextOffset(r.o.Dir.Files, r.logPath(base), base)
-		if err != nil || next > base {
-			earlier, _ := slices.BinarySearch(orphans, base)
-			return orphans[:earlier], err
-		}
-	}
-	return orphans[:synced], nil
 }
 
 // findLosses returns the segments that are missing or shortened, and those whose change has another explanation.

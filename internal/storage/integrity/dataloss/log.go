@@ -105,6 +105,8 @@ type Gap struct {
 	Segment int64 // base offset of the segment
 	From    int64 // where the records before the gap end
 	Indexed int64 // an offset in the gap that an index proves to have existed, or 0
+	// Unrecorded means that only its index shows the segment, so it may never have been synced.
+	Unrecorded bool
 }
 
 // Gaps returns the losses between segments that the manifest or the seals prove, in order. Missing offsets alone prove

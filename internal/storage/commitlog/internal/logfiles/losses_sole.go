@@ -35,11 +35,16 @@ func (d Dir) FindSoleLosses(known *dataloss.Log, orphans []int64, compacted bool
 	}
 	var gaps []dataloss.Gap
 	if !compacted { // compaction changes sizes and removes files before it is checkpointed
+		unrecorded := map[int64]bool{}
 		for _, base := range orphans {
+			unrecorded[base] = seals[base].SizeBytes+metadata[base].SizeBytes+known.Manifest.Sizes[base] == 0
 			seals[base] = segment.Seal{SizeBytes: 1}
 		}
 		if gaps, err = d.findGaps(known, seals); err != nil {
 			return nil, nil, err
+		}
+		for i := range gaps {
+			gaps[i].Unrecorded = unrecorded[gaps[i].Segment]
 		}
 	}
 	if lostStart {
