@@ -174,6 +174,17 @@ func emptied(base int64) step {
 	return func(d *lossDir) { d.write(lossLog+"/"+layout.FileName(base, layout.Log), nil) }
 }
 
+// emptiedWithIndexes leaves the files of segments from which the cleaner has removed all records.
+func emptiedWithIndexes(bases ...int64) step {
+	return func(d *lossDir) {
+		for _, base := range bases {
+			for _, kind := range []string{layout.Log, layout.OffsetIndex, layout.TimeIndex} {
+				d.write(lossLog+"/"+layout.FileName(base, kind), nil)
+			}
+		}
+	}
+}
+
 func suffixed(base int64, suffix string) step {
 	name := lossLog + "/" + layout.FileName(base, layout.Log)
 	return func(d *lossDir) { must.Succeed(d.t, d.fs.Rename(name, name+suffix)) }

@@ -65,6 +65,12 @@ var lossCases = []struct {
 	{"compacted/gap copied from the leader", intact, steps{compacted, replicated, extended, without(65), withoutSeals}},
 	{"compacted/sealed gap in a follower", partlyLost, steps{compacted, replicated, extended, without(65)}},
 	{"compacted/malformed checkpoint", intact, steps{compacted, extended, without(65), malformed(cleanerOffsets)}},
+	{"compacted/stopped before the checkpoint", intact, steps{compacted, extended, entry(cleanerOffsets, 64),
+		emptiedWithIndexes(64, 65), withoutSeals}},
+	{"compacted/empty files after a dirty segment", suspected, steps{compacted, extended, entry(cleanerOffsets, 64),
+		emptiedWithIndexes(65), withoutSeals}},
+	{"compacted/first dirty segment emptied", partlyLost, steps{compacted, extended, entry(cleanerOffsets, 64),
+		emptied(64)}},
 	{"compacted/killed during the swap", intact, steps{compacted, killed, suffixed(0, ".swap")}},
 
 	{"tiered/local retention", intact, steps{tiered, without(0), localStart(62, lastEpoch)}},

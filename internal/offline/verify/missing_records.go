@@ -26,24 +26,21 @@ type logContext struct {
 	// untiered is true if tiering may have been disabled. Missing segments are still reported: the config stays set
 	// indefinitely, and once a broker applies it, it trims the leader epochs, so nothing appears to be missing.
 	untiered bool
-	// compacted is true if the cleaner may have removed records, and dirty is the first offset that it has not touched.
-	// dirty is -1 if that is unknown, for example because another replica may have compacted the records.
+	// compacted is true if the cleaner may have removed records.
 	compacted bool
-	dirty     int64
+	// onlyCleaner is true if the cleaner's checkpoint is known, and no other replica can have compacted the records.
+	onlyCleaner bool
 }
 
 func (c *dirCheck) readLogContext(dir *dirState, s *target.Settings) logContext {
 	t := c.target
 	cfg, set := s.Topic(t)
-	logCtx := logContext{dir: dir, compacted: cfg.CleanupPolicy.Compact(), dirty: -1,
-		untiered: cfg.RemoteLogDeleteOnDisable}
+	logCtx := logContext{dir: dir, compacted: cfg.CleanupPolicy.Compact(), untiered: cfg.RemoteLogDeleteOnDisable}
 	logCtx.FirstDirty = math.MaxInt64
 	if dir != nil && t.State == layout.Live {
 		logCtx.Log = dir.Log(t.TopicPartition())
 		logCtx.StartOffset = logdir.OwnStartOffset(c.fs, t.LogDir, t.Dir, logCtx.StartOffset)
-		if dir.cleanerKnown && !c.inUse && s.Replicas(t) == 1 {
-			logCtx.dirty = logCtx.FirstDirty
-		}
+		logCtx.onlyCleaner = dir.cleanerKnown && !c.inUse && s.Replicas(t) == 1
 	}
 	if dir != nil {
 		_, cleaned := dir.FirstDirty[t.TopicPartition()]
@@ -169,8 +166,9 @@ func (c *dirCheck) gap(base, pos, from, to int64, where string, kept bool) {
 //
 // Any sign of compaction in the log, including several gaps in one segment, explains all gaps inside segments. A gap
 // between two segments is still a loss if the cleaner's checkpoint or the verification records (seals) show that the
-// cleaner did not cause it, and neither segment looks compacted.
+// cleaner did not cause it.
 func (c *dirCheck) gaps(reports []SegmentReport, logCtx logContext) {
+	logCtx.FirstDirty = firstUncompacted(reports, logCtx.FirstDirty)
 	sealed, _ := logCtx.Gaps(logCtx.seals, func(i int) (int64, error) { return reports[i].bytes, nil },
 		func(i int) (int64, error) { return reports[i].next, nil })
 	compacted := logCtx.compacted
@@ -187,12 +185,29 @@ func (c *dirCheck) gaps(reports []SegmentReport, logCtx logContext) {
 			continue
 		}
 		before := &reports[i-1]
-		untouched := logCtx.dirty >= 0 && before.next >= logCtx.dirty ||
+		untouched := logCtx.onlyCleaner && before.next >= logCtx.FirstDirty ||
 			slices.ContainsFunc(sealed, func(g dataloss.Gap) bool { return g.From == before.next })
-		if !compacted || untouched && !before.Compacted && !r.Compacted {
+		if !compacted || untouched {
 			c.gap(r.Base, 0, before.next, r.Base, "between this segment and the one before", c.keptCut(before.Base))
 		}
 	}
+}
+
+// firstUncompacted moves the first dirty offset past the segments that look compacted. The cleaner replaces segments in
+// order and writes its checkpoint last, so an interruption leaves them above the checkpoint.
+func firstUncompacted(reports []SegmentReport, firstDirty int64) int64 {
+	for i := range reports {
+		r := &reports[i]
+		// A failed copy can leave empty files too, so they count only next to the compacted part.
+		emptied := r.bytes == 0 && !r.Has(SegmentEmpty) && r.Base <= firstDirty
+		switch looksCompacted := r.Compacted || r.gaps > 0 && !r.Corrupt || emptied; {
+		case looksCompacted && i == len(reports)-1:
+			return math.MaxInt64
+		case looksCompacted:
+			firstDirty = max(firstDirty, reports[i+1].Base)
+		}
+	}
+	return firstDirty
 }
 
 // checkOffsets compares a partition's checkpoint entries with the end of its log. staleCheckpoints reports whether the
