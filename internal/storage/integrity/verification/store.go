@@ -126,6 +126,20 @@ func (s *Store) Invalidate(base int64) error {
 	return s.update(func() error { return s.appendLocked(base, s.nowMs(), encodeInvalidation(base)) })
 }
 
+// InvalidateDurably calls [Store.Invalidate] for one or more segments, and then syncs the file.
+func (s *Store) InvalidateDurably(segments []*segment.Segment) error {
+	for _, seg := range segments {
+		if err := s.Invalidate(seg.BaseOffset()); err != nil {
+			return err
+		}
+	}
+	f, err := s.o.FS.OpenFile(s.path(), os.O_RDWR, 0) // without mu, so that requests do not wait for the sync
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
+}
+
 // InvalidateFrom revokes the seals of the segments from base on, which a truncation has removed or reopened.
 func (s *Store) InvalidateFrom(base int64) error {
 	s.mu.Lock() // waits for a seal that was accepted before the truncation

@@ -30,6 +30,10 @@ func (d Dir) FindLeftovers(found *Listing) (l Leftovers, _ error) {
 	if err != nil {
 		return l, err
 	}
+	// A compaction can also replace segments after its last remaining batch. Their indexes would look like a loss.
+	partlyDeleted := slices.DeleteFunc(found.Orphans(), func(base int64) bool {
+		return !found.Has(layout.FileName(base, layout.Log+segment.DeletedSuffix))
+	})
 	all, err := d.FS.ReadDir(d.Path)
 	for _, e := range all {
 		name := e.Name()
@@ -37,8 +41,8 @@ func (d Dir) FindLeftovers(found *Listing) (l Leftovers, _ error) {
 		if !ok {
 			base, kind, ok = layout.ParseOwnFile(name)
 		}
-		if !ok || e.IsDir() || base < from || base >= to || strings.HasSuffix(name, segment.SwapSuffix) ||
-			slices.Contains(l.Discard, name) {
+		replaced := base >= from && (base < to || slices.Contains(partlyDeleted, base))
+		if !ok || e.IsDir() || !replaced || strings.HasSuffix(name, segment.SwapSuffix) || slices.Contains(l.Discard, name) {
 			continue
 		}
 		swap := layout.FileName(base, layout.Log+segment.SwapSuffix)

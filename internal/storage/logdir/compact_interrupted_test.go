@@ -1,0 +1,89 @@
+package logdir
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"tidemark/internal/kafka"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/jobs/cleaner"
+	"tidemark/test/harness/must"
+	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
+)
+
+// replicaKind says whether a log belongs to a cluster, and whether it is the only replica of its partition.
+type replicaKind struct{ inCluster, sole bool }
+
+// open loads a log directory in which every partition has the given cleanup policy.
+func (k replicaKind) open(t *testing.T, fsys vfs.FS, policy commitlog.CleanupPolicy) *Manager {
+	t.Helper()
+	o := testOptions(fsys, &byHand{}, "/one")
+	o.Replicated, o.Settings.Cleaner = k.inCluster, cleaner.Config{DedupeBufferBytes: 1 << 20, LoadFactor: 0.9}
+	config := commitlog.DefaultConfig()
+	config.SegmentBytes, config.CleanupPolicy = 400, policy
+	s := must.Value(Open(o))
+	must.Succeed(t, s.Format("testcluster", 1))
+	must.Succeed(t, s.Load(t.Context(), func(kafka.TopicPartition, kafka.UUID) Assignment {
+		return Assignment{Assigned: true, Sole: k.sole, Config: config}
+	}))
+	return s
+}
+
+func (k replicaKind) lead(log *commitlog.Log) {
+	if k.inCluster {
+		log.Attach(commitlog.Role{Leads: true, HasPeers: !k.sole})
+	}
+	log.UpdateHighWatermark(log.EndOffset())
+}
+
+// diskWithKeys returns a disk on which everything is durable, also the verification records. Each key has a segment.
+func (k replicaKind) diskWithKeys(t *testing.T, keys string) *vfs.Mem {
+	t.Helper()
+	disk := vfs.NewMem()
+	s := k.open(t, disk, commitlog.CleanupDelete)
+	log := must.Value(s.Create(partitionA, kafka.UUID{1}, commitlog.DefaultConfig()))
+	k.lead(log)
+	for _, key := range keys {
+		appendKey(t, log, string(key), strings.Repeat("v", 100))
+		must.Succeed(t, log.Roll())
+	}
+	must.Succeed(t, s.Close(-1))
+	disk.SyncAll()
+	return disk
+}
+
+// The cleaner writes its checkpoint last, so after an interruption, only the cleanup policy still explains the gaps.
+// That policy may have changed by the next startup.
+func TestInterruptedCompactionLeavesNoHoles(t *testing.T) {
+	const keys = "abbbbb"
+	for _, kind := range []replicaKind{{sole: true}, {inCluster: true, sole: true}, {inCluster: true}} {
+		t.Run(fmt.Sprintf("%+v", kind), func(t *testing.T) {
+			disk := kind.diskWithKeys(t, keys)
+			rng := rand.New(rand.NewPCG(1, 1))
+			var crashed []*vfs.Mem
+			s := kind.open(t, faultfs.Wrap(disk, faultfs.Func(func(op faultfs.Op, _ string) error {
+				if op == faultfs.Rename {
+					crashed = append(crashed, disk.CrashClone(rng, 0), disk.CrashClone(rng, 0.5), disk.CrashClone(rng, 1))
+				}
+				return nil
+			})), commitlog.CleanupCompact)
+			kind.lead(must.Value(s.Log(partitionA)))
+			if !s.Cleaner().Pass(t.Context()) {
+				t.Fatal("not compacted")
+			}
+			for i, disk := range crashed {
+				for _, policy := range []commitlog.CleanupPolicy{commitlog.CleanupCompact, commitlog.CleanupDelete} {
+					restarted := kind.open(t, disk.CrashClone(rng, 1), policy)
+					log := must.Value(restarted.Log(partitionA))
+					if log.HasHoles() || log.EndOffset() != int64(len(keys)) {
+						t.Errorf("crash %d, policy %v: the log ends at %d, with the holes %v", i, policy, log.EndOffset(),
+							log.Holes())
+					}
+				}
+			}
+		})
+	}
+}
