@@ -71,6 +71,8 @@ var lossCases = []struct {
 		emptiedWithIndexes(65), withoutSeals}},
 	{"compacted/first dirty segment emptied", partlyLost, steps{compacted, extended, entry(cleanerOffsets, 64),
 		emptied(64)}},
+	{"compacted/first dirty segment sealed and emptied", partlyLost, steps{compacted, extended,
+		entry(cleanerOffsets, 64), emptiedWithIndexes(64)}},
 	{"compacted/killed during the swap", intact, steps{compacted, killed, suffixed(0, ".swap")}},
 
 	{"tiered/local retention", intact, steps{tiered, without(0), localStart(62, lastEpoch)}},
@@ -135,8 +137,9 @@ func TestLossDetection(t *testing.T) {
 // The holes of a partition's only replica stop its consumers, so they need more proof than a replica that can refetch.
 func TestOnlyReplicaFindsTheProvenLosses(t *testing.T) {
 	unproven := []string{
-		"Kafka/no uncommitted last segment", // the high watermark confirms the end
-		"tiered/no first local segment",     // a read fails unless remote storage has the offsets
+		"Kafka/no uncommitted last segment",                // the high watermark confirms the end
+		"compacted/first dirty segment sealed and emptied", // Kafka's cleaner can leave the same files
+		"tiered/no first local segment",                    // a read fails unless remote storage has the offsets
 	}
 	// Compaction would have rewritten the segment before the gap, whatever its checkpoint says.
 	proven := []string{"compacted/gap in the clean part", "compacted/malformed checkpoint"}

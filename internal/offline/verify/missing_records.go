@@ -28,7 +28,8 @@ type logContext struct {
 	untiered bool
 	// compacted is true if the cleaner may have removed records.
 	compacted bool
-	// onlyCleaner is true if the cleaner's checkpoint is known, and no other replica can have compacted the records.
+	// onlyCleaner is true if the cleaner's checkpoint is known and current, and the partition has no other replica that
+	// may have compacted the records.
 	onlyCleaner bool
 }
 
@@ -143,9 +144,9 @@ func (c *dirCheck) missingEnd(last SegmentReport, logCtx logContext) bool {
 	return true
 }
 
-// gap reports that the offsets [from, to) have no records, at byte pos of the segment base. kept means that a cut-*
-// file shows that a repair has removed them.
-func (c *dirCheck) gap(base, pos, from, to int64, where string, kept bool) {
+// gap returns the finding that the offsets [from, to) have no records, at byte pos of the segment base. kept means that
+// a cut-* file shows that a repair has removed them.
+func (c *dirCheck) gap(base, pos, from, to int64, where string, kept bool) Finding {
 	f := Finding{
 		Severity: Error, Kind: OffsetGap, File: filepath.Join(c.target.Dir, layout.FileName(base, layout.Log)),
 		Pos: pos, Offset: from, Base: -1, missing: to - from,
@@ -159,16 +160,16 @@ func (c *dirCheck) gap(base, pos, from, to int64, where string, kept bool) {
 		f.missing = 0
 		f.Repair = "none: a repair removed them; their bytes are in a cut-* file"
 	}
-	c.finds.add(f)
+	return f
 }
 
 // gaps reports offsets without records, unless the log was compacted there.
 //
 // Any sign of compaction in the log, including several gaps in one segment, explains all gaps inside segments. A gap
 // between two segments is still a loss if the cleaner's checkpoint or the verification records (seals) show that the
-// cleaner did not cause it.
+// cleaner did not cause it, and neither segment looks compacted.
 func (c *dirCheck) gaps(reports []SegmentReport, logCtx logContext) {
-	logCtx.FirstDirty = firstUncompacted(reports, logCtx.FirstDirty)
+	uncompacted := firstUncompacted(reports, logCtx.FirstDirty)
 	sealed, _ := logCtx.Gaps(logCtx.seals, func(i int) (int64, error) { return reports[i].bytes, nil },
 		func(i int) (int64, error) { return reports[i].next, nil })
 	compacted := logCtx.compacted
@@ -178,32 +179,35 @@ func (c *dirCheck) gaps(reports []SegmentReport, logCtx logContext) {
 	for i := range reports {
 		r := &reports[i]
 		if r.gaps > 0 && !compacted {
-			c.gap(r.Base, r.firstGapPos, r.firstGap[0], r.firstGap[1], "inside the segment", c.keptCut(r.Base))
+			c.finds.add(c.gap(r.Base, r.firstGapPos, r.firstGap[0], r.firstGap[1], "inside the segment", c.keptCut(r.Base)))
 		}
 		if i == 0 || reports[i-1].Corrupt || reports[i-1].next >= r.Base ||
 			replaced(c.listing.Others, reports[i-1].next, r.Base) {
 			continue
 		}
 		before := &reports[i-1]
-		untouched := logCtx.onlyCleaner && before.next >= logCtx.FirstDirty ||
+		untouched := logCtx.onlyCleaner && before.next >= uncompacted ||
 			slices.ContainsFunc(sealed, func(g dataloss.Gap) bool { return g.From == before.next })
-		if !compacted || untouched {
-			c.gap(r.Base, 0, before.next, r.Base, "between this segment and the one before", c.keptCut(before.Base))
+		if compacted && (!untouched || before.Compacted || r.Compacted) {
+			continue
 		}
+		f := c.gap(r.Base, 0, before.next, r.Base, "between this segment and the one before", c.keptCut(before.Base))
+		if compacted {
+			f.What += "; they are not lost if a broker was stopped while it compacted this partition"
+		}
+		c.finds.add(f)
 	}
 }
 
 // firstUncompacted moves the first dirty offset past the segments that look compacted. The cleaner replaces segments in
-// order and writes its checkpoint last, so an interruption leaves them above the checkpoint.
+// order and writes its checkpoint last, so an interruption leaves them above the checkpoint. A segment that has lost
+// only its last batches cannot be recognized.
 func firstUncompacted(reports []SegmentReport, firstDirty int64) int64 {
-	for i := range reports {
+	for i := range len(reports) - 1 {
 		r := &reports[i]
 		// A failed copy can leave empty files too, so they count only next to the compacted part.
 		emptied := r.bytes == 0 && !r.Has(SegmentEmpty) && r.Base <= firstDirty
-		switch looksCompacted := r.Compacted || r.gaps > 0 && !r.Corrupt || emptied; {
-		case looksCompacted && i == len(reports)-1:
-			return math.MaxInt64
-		case looksCompacted:
+		if r.Compacted || r.gaps > 0 && !r.Corrupt || emptied {
 			firstDirty = max(firstDirty, reports[i+1].Base)
 		}
 	}

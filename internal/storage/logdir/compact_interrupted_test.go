@@ -55,35 +55,63 @@ func (k replicaKind) diskWithKeys(t *testing.T, keys string) *vfs.Mem {
 	return disk
 }
 
+// crashesBefore calls work, and returns the disks that crashes before each of its operations of one kind would leave.
+// Each share is the part of the unsynced changes that a crash keeps.
+func crashesBefore(kind faultfs.Op, disk *vfs.Mem, shares []float64, work func(vfs.FS)) (crashed []*vfs.Mem) {
+	rng := rand.New(rand.NewPCG(1, 1))
+	work(faultfs.Wrap(disk, faultfs.Func(func(op faultfs.Op, _ string) error {
+		if op == kind {
+			for _, share := range shares {
+				crashed = append(crashed, disk.CrashClone(rng, share))
+			}
+		}
+		return nil
+	})))
+	return crashed
+}
+
+func (k replicaKind) interruptedCompactions(t *testing.T, keys string, shares ...float64) []*vfs.Mem {
+	t.Helper()
+	return crashesBefore(faultfs.Rename, k.diskWithKeys(t, keys), shares, func(fsys vfs.FS) {
+		s := k.open(t, fsys, commitlog.CleanupCompact)
+		k.lead(must.Value(s.Log(partitionA)))
+		if !s.Cleaner().Pass(t.Context()) {
+			t.Fatal("not compacted")
+		}
+	})
+}
+
+func (k replicaKind) wantIntact(t *testing.T, disk *vfs.Mem, policy commitlog.CleanupPolicy, end int) {
+	t.Helper()
+	copied := disk.CrashClone(rand.New(rand.NewPCG(1, 1)), 1)
+	log := must.Value(k.open(t, copied, policy).Log(partitionA))
+	if log.HasHoles() || log.EndOffset() != int64(end) {
+		t.Fatalf("policy %v: the log ends at %d, with the holes %v, after a start on:\n%v", policy, log.EndOffset(),
+			log.Holes(), disk)
+	}
+}
+
 // The cleaner writes its checkpoint last, so after an interruption, only the cleanup policy still explains the gaps.
 // That policy may have changed by the next startup.
 func TestInterruptedCompactionLeavesNoHoles(t *testing.T) {
 	const keys = "abbbbb"
 	for _, kind := range []replicaKind{{sole: true}, {inCluster: true, sole: true}, {inCluster: true}} {
 		t.Run(fmt.Sprintf("%+v", kind), func(t *testing.T) {
-			disk := kind.diskWithKeys(t, keys)
-			rng := rand.New(rand.NewPCG(1, 1))
-			var crashed []*vfs.Mem
-			s := kind.open(t, faultfs.Wrap(disk, faultfs.Func(func(op faultfs.Op, _ string) error {
-				if op == faultfs.Rename {
-					crashed = append(crashed, disk.CrashClone(rng, 0), disk.CrashClone(rng, 0.5), disk.CrashClone(rng, 1))
-				}
-				return nil
-			})), commitlog.CleanupCompact)
-			kind.lead(must.Value(s.Log(partitionA)))
-			if !s.Cleaner().Pass(t.Context()) {
-				t.Fatal("not compacted")
-			}
-			for i, disk := range crashed {
-				for _, policy := range []commitlog.CleanupPolicy{commitlog.CleanupCompact, commitlog.CleanupDelete} {
-					restarted := kind.open(t, disk.CrashClone(rng, 1), policy)
-					log := must.Value(restarted.Log(partitionA))
-					if log.HasHoles() || log.EndOffset() != int64(len(keys)) {
-						t.Errorf("crash %d, policy %v: the log ends at %d, with the holes %v", i, policy, log.EndOffset(),
-							log.Holes())
-					}
-				}
+			for _, disk := range kind.interruptedCompactions(t, keys, 0, 0.5, 1) {
+				kind.wantIntact(t, disk, commitlog.CleanupCompact, len(keys))
+				kind.wantIntact(t, disk, commitlog.CleanupDelete, len(keys))
 			}
 		})
+	}
+}
+
+func TestInterruptedRecoveryOfACompactionLeavesNoHoles(t *testing.T) {
+	const keys = "abbb"
+	kind := replicaKind{sole: true}
+	restart := func(fsys vfs.FS) { kind.open(t, fsys, commitlog.CleanupDelete) }
+	for _, killed := range kind.interruptedCompactions(t, keys, 1) {
+		for _, disk := range crashesBefore(faultfs.Remove, killed, []float64{1}, restart) {
+			kind.wantIntact(t, disk, commitlog.CleanupDelete, len(keys))
+		}
 	}
 }

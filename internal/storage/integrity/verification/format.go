@@ -29,8 +29,8 @@ import (
 // So does a [segment.Metadata], which a later seal or invalidation of its segment revokes. These three kinds of entries
 // differ in size, and a reader skips any other size.
 //
-// The file is not synced. If a power loss destroys a seal, the segment is checked again. If it destroys data of a
-// segment, recovery replaces the seal.
+// Only [Store.InvalidateDurably] syncs the file. If a power loss destroys a seal, the segment is checked again. If it
+// destroys data of a segment, recovery replaces the seal.
 const File = "tidemark.seals"
 
 const (

@@ -30,7 +30,8 @@ func (d Dir) FindLeftovers(found *Listing) (l Leftovers, _ error) {
 	if err != nil {
 		return l, err
 	}
-	// A compaction can also replace segments after its last remaining batch. Their indexes would look like a loss.
+	// A .swap file can also replace segments that begin after its last batch. If their deletion was interrupted, their
+	// indexes would look like a loss.
 	partlyDeleted := slices.DeleteFunc(found.Orphans(), func(base int64) bool {
 		return !found.Has(layout.FileName(base, layout.Log+segment.DeletedSuffix))
 	})
@@ -56,8 +57,8 @@ func (d Dir) FindLeftovers(found *Listing) (l Leftovers, _ error) {
 
 // Resolve removes the leftovers, and puts the complete .swap files in place.
 func (d Dir) Resolve(l Leftovers) error {
-	if err := d.discardLeftovers(l.Discard); err != nil || len(l.Swaps) == 0 {
-		return err
+	if len(l.Swaps) == 0 {
+		return d.discardLeftovers(l.Discard)
 	}
 	// A killed process may not have synced the names of the .swap files.
 	if err := d.FS.SyncDir(d.Path); err != nil {
@@ -71,6 +72,10 @@ func (d Dir) Resolve(l Leftovers) error {
 	}
 	// Without the .swap files, nothing would remove a replaced segment that a power loss brings back.
 	if err := d.FS.SyncDir(d.Path); err != nil {
+		return err
+	}
+	// Until now, the .deleted files were needed to recognize the replaced ones after another crash.
+	if err := d.discardLeftovers(l.Discard); err != nil {
 		return err
 	}
 	for _, name := range l.Swaps {
