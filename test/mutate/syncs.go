@@ -26,7 +26,7 @@ func testDirs(dir string) []string {
 	switch {
 	case dir == commitlog:
 		return []string{dir, cleaner, logdir}
-	case dir == storage+"format/checkpoint":
+	case dir == storage+"format/checkpoint", dir == storage+"integrity/verification":
 		return []string{dir, commitlog, logdir}
 	case dir == logdir, dir == storage+"tier/bucket":
 	case strings.HasPrefix(dir, storage):

@@ -147,6 +147,23 @@ func TestPowerLossRevealsAnEarlyAcknowledgment(t *testing.T) {
 	}
 }
 
+// The roll comes before a flush is due, and its own flush has not run yet.
+func TestGroupCommitSyncsARolledSegment(t *testing.T) {
+	m := newCommitModel(t, 0, 3)
+	m.produce()
+	must.Succeed(t, m.log.Roll())
+	for range 3 {
+		m.produce()
+	}
+	m.flush()
+	after := m.crash(m.rng, 0)
+	must.Succeed(t, after.open())
+	got := must.Value(readAll(after.log))
+	if want := m.visible(0, m.log.EndOffset()); !slices.Equal(got, want) {
+		t.Errorf("%d of %d records survive", len(got), len(want))
+	}
+}
+
 func TestAppendsShareOneSync(t *testing.T) {
 	for flushMessages, want := range map[int64]int64{1: 1, math.MaxInt64: 0} {
 		m := newCommitModel(t, 0, flushMessages)
