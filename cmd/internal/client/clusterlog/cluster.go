@@ -42,16 +42,14 @@ type Options struct {
 	// MaxLateness, if set, is how far a timestamp can be behind those of earlier records. It ends the scan of a time range
 	// if the leader cannot search. The remaining offsets are an omission.
 	MaxLateness *time.Duration
-	// OnLargeScan receives an estimate of the bytes if many are fetched without an index. It is called at most once.
-	OnLargeScan func(bytes int64)
 	// OnTrailingGap receives the last offsets of a read, [from, to), if the leader confirms that they have no batch.
 	OnTrailingGap func(from, to int64, in kafka.TopicPartition)
 }
 
 // Cluster is a connection to a cluster. It is safe for concurrent use.
 type Cluster struct {
-	Options   // may be changed before the first read
-	largeScan sync.Once
+	Options                                     // may be changed before the first read
+	largeScan atomic.Pointer[func(bytes int64)] // see [Cluster.OnLargeScan]
 
 	ctx      context.Context
 	cancel   context.CancelFunc

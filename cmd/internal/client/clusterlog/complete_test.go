@@ -198,7 +198,8 @@ func TestCostOfATimeRangeOnKafka(t *testing.T) {
 			b.write(-1, 40<<10, i*10_000)
 		}
 		p, announced := b.open()[0], int64(0)
-		p.cluster.MaxLateness, p.cluster.OnLargeScan = c.lateness, func(bytes int64) { announced = bytes }
+		p.cluster.MaxLateness = c.lateness
+		p.cluster.OnLargeScan(func(bytes int64) { announced = bytes })
 		q := since(p, 100_000)
 		q.Latest = 200_000
 		got := must.Value(read(p, q))

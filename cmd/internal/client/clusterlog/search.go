@@ -22,7 +22,7 @@ const (
 	sharedFetchBytes = 32 << 20
 	// maxPipelined limits the ranges of a partition that are fetched concurrently.
 	maxPipelined = 64
-	// largeScanBytes is the threshold for Options.OnLargeScan.
+	// largeScanBytes is the threshold for [Cluster.OnLargeScan].
 	largeScanBytes = 32 << 20
 )
 
@@ -56,6 +56,10 @@ func (s *stream) search() error {
 
 func (s *stream) readRest() error { return s.scanUpTo(s.end) }
 
+// OnLargeScan sets a function that receives an estimate of the bytes if many are fetched without an index. It is called
+// at most once. Unlike the options, it may be set after a read, whose read-ahead can still be running.
+func (c *Cluster) OnLargeScan(notify func(bytes int64)) { c.largeScan.Store(&notify) }
+
 // scanUpTo reads all offsets before end. The first response shows roughly how many bytes that takes.
 func (s *stream) scanUpTo(end int64) error {
 	from := s.next
@@ -70,8 +74,10 @@ func (s *stream) scanUpTo(end int64) error {
 	// The estimate assumes that the other partitions have similar records, and that the same share of each is read.
 	share := float64(end-from) / float64(max(s.info.End-s.info.Start, 1))
 	bytes := int64(share * float64(s.readAhead.offsets) * s.bytesPerOffset)
-	if c := s.cluster; c.OnLargeScan != nil && bytes >= largeScanBytes && s.next < end {
-		c.largeScan.Do(func() { c.OnLargeScan(bytes) })
+	if bytes >= largeScanBytes && s.next < end {
+		if notify := s.cluster.largeScan.Swap(nil); notify != nil {
+			(*notify)(bytes)
+		}
 	}
 	return s.readRanges([]protocol.OffsetRange{{From: s.next, To: end}})
 }

@@ -45,8 +45,8 @@ func (o *options) announceCost(in input, wanted inspect.CatOptions) {
 	if wanted.ToTime != nil && o.cluster.maxLateness == nil {
 		advice = "to stop soon after --to, pass --max-lateness, such as --max-lateness 1h"
 	}
-	o.live.OnLargeScan = func(bytes int64) {
+	o.live.OnLargeScan(func(bytes int64) {
 		fmt.Fprintf(o.Env.Stderr, "note: the brokers cannot apply this filter, so the scan may transfer roughly %s or "+
 			"more; %s\n", human.FormatBytes(bytes), advice)
-	}
+	})
 }
