@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"tidemark/internal/kafka"
@@ -99,6 +100,13 @@ func (c *dirCheck) otherFile(name string) {
 		c.add(Note, Strange, name, -1, "unknown file: neither Kafka nor Tidemark writes such a file",
 			"nothing; brokers ignore it", "none")
 	}
+}
+
+// resolvedBySwap reports whether a finding is about a missing index that a broker will put in place. A compaction
+// renames the files of a segment one by one.
+func (c *dirCheck) resolvedBySwap(f Finding) bool {
+	return c.swapped && slices.Contains([]Kind{IndexMissing, TimeMissing, TxnMissing}, f.Kind) &&
+		slices.Contains(c.listing.Others, filepath.Base(f.File)+segment.SwapSuffix)
 }
 
 // orphans reports indexes without a log. If such an index has entries, records are missing.

@@ -54,6 +54,7 @@ func (v *verifier) finish(p *partitionCheck) {
 	for i := range p.reports {
 		all = append(all, p.reports[i].findings...)
 	}
+	all = slices.DeleteFunc(all, p.files.resolvedBySwap)
 	if p.target.State == layout.Deleted { // its files are removed one by one, so missing files are normal
 		all = slices.DeleteFunc(all, func(f Finding) bool { return !slices.Contains(changedBytes, f.Kind) })
 	}

@@ -110,20 +110,24 @@ func withConfig(key, value string) step {
 	}
 }
 
-func replicated(d *lossDir) {
-	nodes := []int32{d.node, d.node + 1}
+func replicated(d *lossDir) { d.assign(2) }
+
+func (d *lossDir) assign(replicas int) {
+	nodes := []int32{d.node, d.node + 1}[:replicas]
 	d.addMetadata(1, &metadata.PartitionRecord{TopicID: d.TopicID, Replicas: nodes, ISR: nodes, Leader: d.node,
-		Directories: []kafka.UUID{d.Directory, {7}}})
+		Directories: []kafka.UUID{d.Directory, {7}}[:replicas]})
 }
 
 // recreated deletes the topic and creates it again in the metadata. The checkpoints keep their entries.
-func recreated(d *lossDir) {
+func recreated(d *lossDir) { d.recreate(2) }
+
+func (d *lossDir) recreate(replicas int) {
 	renamedTo("delete")(d)
 	must.Succeed(d.t, errors.Join(d.fs.RemoveAll("/data/t-a-1"), d.fs.RemoveAll("/data/t-a-2")))
 	d.addMetadata(0, &metadata.RemoveTopicRecord{TopicID: d.TopicID})
 	d.TopicID = kafka.UUID{9}
 	d.addMetadata(0, &metadata.TopicRecord{Name: "t-a", TopicID: d.TopicID})
-	replicated(d)
+	d.assign(replicas)
 }
 
 func newLog(d *lossDir) {

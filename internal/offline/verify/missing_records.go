@@ -13,6 +13,7 @@ import (
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/integrity/dataloss"
+	"tidemark/internal/storage/integrity/verification"
 	"tidemark/internal/storage/logdir"
 	"tidemark/internal/storage/segment"
 	"tidemark/vfs"
@@ -28,6 +29,8 @@ type logContext struct {
 	untiered bool
 	// compacted is true if the cleaner may have removed records.
 	compacted bool
+	// compactedTo is the end of the segments that Tidemark's cleaner has replaced, even if it was interrupted.
+	compactedTo int64
 	// onlyCleaner is true if the cleaner's checkpoint is known and current, and the partition has no other replica that
 	// may have compacted the records.
 	onlyCleaner bool
@@ -36,7 +39,9 @@ type logContext struct {
 func (c *dirCheck) readLogContext(dir *dirState, s *target.Settings) logContext {
 	t := c.target
 	cfg, set := s.Topic(t)
-	logCtx := logContext{dir: dir, compacted: cfg.CleanupPolicy.Compact(), untiered: cfg.RemoteLogDeleteOnDisable}
+	logCtx := logContext{dir: dir, untiered: cfg.RemoteLogDeleteOnDisable}
+	logCtx.compactedTo, _ = verification.CompactedTo(c.fs, t.Dir) // unreadable verification records count as missing
+	logCtx.compacted = cfg.CleanupPolicy.Compact() || logCtx.compactedTo > 0
 	logCtx.FirstDirty = math.MaxInt64
 	if dir != nil && t.State == layout.Live {
 		logCtx.Log = dir.Log(t.TopicPartition())
@@ -169,7 +174,7 @@ func (c *dirCheck) gap(base, pos, from, to int64, where string, kept bool) Findi
 // between two segments is still a loss if the cleaner's checkpoint or the verification records (seals) show that the
 // cleaner did not cause it, and neither segment looks compacted.
 func (c *dirCheck) gaps(reports []SegmentReport, logCtx logContext) {
-	uncompacted := firstUncompacted(reports, logCtx.FirstDirty)
+	uncompacted := firstUncompacted(reports, max(logCtx.FirstDirty, logCtx.compactedTo))
 	sealed, _ := logCtx.Gaps(logCtx.seals, func(i int) (int64, error) { return reports[i].bytes, nil },
 		func(i int) (int64, error) { return reports[i].next, nil })
 	compacted := logCtx.compacted
@@ -186,22 +191,22 @@ func (c *dirCheck) gaps(reports []SegmentReport, logCtx logContext) {
 			continue
 		}
 		before := &reports[i-1]
-		untouched := logCtx.onlyCleaner && before.next >= uncompacted ||
-			slices.ContainsFunc(sealed, func(g dataloss.Gap) bool { return g.From == before.next })
+		proven := slices.ContainsFunc(sealed, func(g dataloss.Gap) bool { return g.From == before.next })
+		untouched := proven || logCtx.onlyCleaner && before.next >= uncompacted
 		if compacted && (!untouched || before.Compacted || r.Compacted) {
 			continue
 		}
 		f := c.gap(r.Base, 0, before.next, r.Base, "between this segment and the one before", c.keptCut(before.Base))
-		if compacted {
-			f.What += "; they are not lost if a broker was stopped while it compacted this partition"
+		if compacted && !proven {
+			f.What += "; they are not lost if Kafka was stopped while it compacted this partition"
 		}
 		c.finds.add(f)
 	}
 }
 
-// firstUncompacted moves the first dirty offset past the segments that look compacted. The cleaner replaces segments in
-// order and writes its checkpoint last, so an interruption leaves them above the checkpoint. A segment that has lost
-// only its last batches cannot be recognized.
+// firstUncompacted moves the first dirty offset past the segments that look compacted. Kafka's cleaner replaces segments
+// in order and records nothing until it has finished, so an interruption leaves them above the checkpoint. A segment
+// that has lost only its last batches cannot be recognized.
 func firstUncompacted(reports []SegmentReport, firstDirty int64) int64 {
 	for i := range len(reports) - 1 {
 		r := &reports[i]

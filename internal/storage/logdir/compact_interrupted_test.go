@@ -110,7 +110,7 @@ func TestInterruptedRecoveryOfACompactionLeavesNoHoles(t *testing.T) {
 	kind := replicaKind{sole: true}
 	restart := func(fsys vfs.FS) { kind.open(t, fsys, commitlog.CleanupDelete) }
 	for _, killed := range kind.interruptedCompactions(t, keys, 1) {
-		for _, disk := range crashesBefore(faultfs.Remove, killed, []float64{1}, restart) {
+		for _, disk := range crashesBefore(faultfs.Remove, killed, []float64{0, 0.5, 1}, restart) {
 			kind.wantIntact(t, disk, commitlog.CleanupDelete, len(keys))
 		}
 	}

@@ -86,6 +86,9 @@ func (s *Segment) CanHold(offset int64) bool {
 // SetLimit sets the base offset of the next segment, or 0 if there is none. A batch that reaches it counts as corrupt.
 func (s *Segment) SetLimit(next int64) { s.limit.Store(next) }
 
+// Limit returns the offset from [Segment.SetLimit].
+func (s *Segment) Limit() int64 { return s.limit.Load() }
+
 // Size returns the length of the log in bytes. Before recovery, that includes any garbage that a crash left at the end.
 func (s *Segment) Size() (int64, error) {
 	if n := s.size.Load(); n >= 0 {

@@ -22,7 +22,7 @@ type Edit struct {
 	// ReadUpTo, if set, is the last segment whose records decided what New omits. The job still references it. Its
 	// truncation causes ErrChanged, because the records that superseded those of Old may be gone.
 	ReadUpTo *segment.Segment
-	// Compaction counts Old as compacted in the metrics.
+	// Compaction is set if New is the result of compacting Old.
 	Compaction bool
 
 	// Replay is set if New restores records, which can change the state that was derived from the log.

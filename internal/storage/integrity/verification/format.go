@@ -27,7 +27,7 @@ import (
 // last full read in ms. The first release does not support date entries and skips them as seals of unknown segments. An
 // entry that holds only a base offset invalidates the seal of that segment. A [segment.TxnSeal] also begins with ^base.
 // So does a [segment.Metadata], which a later seal or invalidation of its segment revokes. These three kinds of entries
-// differ in size, and a reader skips any other size.
+// differ in size, and a reader skips any other size. An entry that holds only an inverted offset is for [CompactedTo].
 //
 // Only [Store.InvalidateDurably] syncs the file. If a power loss destroys a seal, the segment is checked again. If it
 // destroys data of a segment, recovery replaces the seal.
@@ -38,6 +38,7 @@ const (
 	frameSize    = 8
 	txnSealSize  = 28
 	dateSize     = 16
+	offsetSize   = 8
 	metadataSize = 49
 	maxFileBytes = 256 << 20
 )
@@ -59,6 +60,8 @@ type content struct {
 	end      int64                      // length of the valid part
 	torn     bool                       // other bytes follow the valid part
 	entries  int                        // number of entries in the valid part, including obsolete ones
+
+	compactedTo int64
 }
 
 // Read returns the seals in a partition directory, by base offset. A missing or unrecognized file has no seals. Read
@@ -78,6 +81,16 @@ func ReadAll(fsys vfs.FS, dir string) (map[int64]segment.Seal, map[int64]segment
 		return nil, nil, err
 	}
 	return file.decodeSeals(), file.metadata, nil
+}
+
+// CompactedTo returns the offset below which Tidemark's cleaner may have replaced segments, or 0. The cleaner's own
+// checkpoint is lower after an interruption, because it is written last.
+func CompactedTo(fsys vfs.FS, dir string) (int64, error) {
+	file, err := readFile(fsys, filepath.Join(dir, File))
+	if err != nil {
+		return 0, err
+	}
+	return file.compactedTo, nil
 }
 
 func (c *content) decodeSeals() map[int64]segment.Seal {
@@ -134,6 +147,8 @@ func (c *content) apply(entry []byte) {
 	case base >= 0: // a seal, or an invalidation, which is stored like one but does not decode
 		c.seals[base] = entry
 		delete(c.metadata, base)
+	case len(entry) == offsetSize:
+		c.compactedTo = max(c.compactedTo, ^base)
 	case len(entry) == dateSize:
 		c.dates[^base] = field(1)
 	case len(entry) == txnSealSize:
@@ -163,9 +178,13 @@ func (c *content) keepOnly(segments []*segment.Segment) {
 	maps.DeleteFunc(c.dates, func(base, _ int64) bool { return gone(base) })
 }
 
-// encode returns a file with the seals, dates and metadata of the given segments.
+// encode returns a file without obsolete entries, and without those of other segments.
 func (c *content) encode(segments []*segment.Segment) (data []byte, entries int) {
 	data = []byte(magic)
+	if c.compactedTo > 0 {
+		data = appendFrame(data, encodeCompactedTo(c.compactedTo))
+		entries++
+	}
 	for _, seg := range segments {
 		base := seg.BaseOffset()
 		if seal, ok := c.seals[base]; ok {
@@ -200,6 +219,8 @@ func appendFrame(dst, body []byte) []byte {
 }
 
 func encodeInvalidation(base int64) []byte { return encodeInts(base) }
+
+func encodeCompactedTo(offset int64) []byte { return encodeInts(^offset) }
 
 func encodeDate(base, ms int64) []byte { return encodeInts(^base, ms) }
 

@@ -126,6 +126,20 @@ func (s *Store) Invalidate(base int64) error {
 	return s.update(func() error { return s.appendLocked(base, s.nowMs(), encodeInvalidation(base)) })
 }
 
+// RaiseCompactedTo stores the offset for [CompactedTo], unless that is higher. It does not sync the file.
+func (s *Store) RaiseCompactedTo(offset int64) error {
+	return s.update(func() error {
+		if offset <= s.content.compactedTo {
+			return nil
+		}
+		err := s.writeLocked(encodeCompactedTo(offset))
+		if err == nil {
+			s.content.compactedTo = offset
+		}
+		return err
+	})
+}
+
 // InvalidateDurably calls [Store.Invalidate] for one or more segments, and then syncs the file.
 func (s *Store) InvalidateDurably(segments []*segment.Segment) error {
 	for _, seg := range segments {

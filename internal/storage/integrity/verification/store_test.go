@@ -60,3 +60,16 @@ func TestRewriteKeepsAConcurrentInvalidation(t *testing.T) {
 		t.Errorf("seals %v, want that of segment 0 alone", stored)
 	}
 }
+
+func TestRewriteKeepsTheHighestCompactedOffset(t *testing.T) {
+	l := logtest.Open(t, nil)
+	l.AddSegments(2)
+	must.Succeed(t, l.Seals().RaiseCompactedTo(6))
+	must.Succeed(t, l.Seals().RaiseCompactedTo(3))
+	for range 100 {
+		must.Succeed(t, l.Seals().Invalidate(99))
+	}
+	if got := must.Value(verification.CompactedTo(l.Disk, l.Dir())); got != 6 {
+		t.Errorf("compacted to %d, want 6", got)
+	}
+}

@@ -1,0 +1,121 @@
+package verify_test
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"tidemark/internal/offline/verify"
+	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/integrity/verification"
+	"tidemark/internal/storage/jobs/cleaner"
+	"tidemark/record"
+	"tidemark/test/harness/must"
+	"tidemark/test/harness/offlinetest"
+	"tidemark/vfs"
+	"tidemark/vfs/faultfs"
+)
+
+// withKeys recreates the topic with one replica. Each letter of keys becomes a batch, and each "|" rolls the log.
+func withKeys(keys string) step {
+	return func(d *lossDir) {
+		d.recreate(1)
+		killed(d)
+		unlisted(recoveryPoints)(d)
+		unlisted(highWatermarks)(d)
+		emptyDir(d)
+		log := d.open(lossLog)
+		for _, key := range keys {
+			if key == '|' {
+				must.Succeed(d.t, log.Roll())
+				continue
+			}
+			o := record.DefaultBuilderOptions()
+			o.BaseOffset, o.LeaderEpoch = log.EndOffset(), 0
+			b := record.NewBuilder(o)
+			must.Succeed(d.t, b.Append(1_700_000_000_000, []byte{byte(key)}, make([]byte, 100), nil))
+			must.Value(log.AppendAsFollower(b.Bytes()))
+		}
+		must.Succeed(d.t, log.Close())
+	}
+}
+
+// interruptedCompactions returns the disks that a kill or a power loss before each rename of a compaction leaves.
+func (d *lossDir) interruptedCompactions() (crashed []*vfs.Mem) {
+	disk, rng := d.fs.(*vfs.Mem), rand.New(rand.NewPCG(1, 1))
+	disk.SyncAll()
+	d.fs = faultfs.Wrap(disk, faultfs.Func(func(op faultfs.Op, _ string) error {
+		if op == faultfs.Rename {
+			crashed = append(crashed, disk.CrashClone(rng, 0), disk.CrashClone(rng, 1))
+		}
+		return nil
+	}))
+	log := d.open(lossLog)
+	cfg := log.Config()
+	cfg.CleanupPolicy, cfg.SegmentBytes = commitlog.CleanupCompact, 200 // too small to merge segments
+	log.UpdateConfig(cfg)
+	log.UpdateHighWatermark(log.EndOffset())
+	c := cleaner.New(cleaner.Options{
+		FS: d.fs, Config: cleaner.Config{DedupeBufferBytes: 1 << 20, LoadFactor: 0.9}, Clock: time.Now,
+		Sleep: func(ctx context.Context, _ time.Duration) error { return ctx.Err() },
+		Logs:  func() []cleaner.Partition { return []cleaner.Partition{{Name: d.Partition, Log: log, Dir: "/data"}} },
+	})
+	if !c.Pass(d.t.Context()) {
+		d.t.Fatal("not compacted")
+	}
+	must.Succeed(d.t, log.Close())
+	return crashed
+}
+
+// In these logs, no batch and no gap inside a segment shows that the cleaner has run.
+func TestInterruptedCompactionIsNoError(t *testing.T) {
+	isError := func(f verify.Finding) bool { return f.Severity == verify.Error }
+	for _, keys := range []string{"ab|cb|db|eb|", "a|b|b|b|b|", "acd|bbb|bbb|bbb|"} {
+		for _, policy := range []string{"compact", "delete"} {
+			d := newLossDir(t, steps{withKeys(keys), withConfig("cleanup.policy", policy)})
+			for _, disk := range d.interruptedCompactions() {
+				if found := offlinetest.Verify(t, disk, "/data"); slices.ContainsFunc(found, isError) {
+					t.Fatalf("%s with the policy %s:\n%s", keys, policy, offlinetest.Texts(found))
+				}
+			}
+		}
+	}
+}
+
+func TestInterruptedCompactionHidesNoLaterLoss(t *testing.T) {
+	d := newLossDir(t, steps{withKeys("ab|cb|db|eb|"), compacted})
+	log := d.open(lossLog)
+	must.Succeed(t, log.Seals().Invalidate(6)) // its verification record would prove the loss
+	must.Succeed(t, log.Close())
+	checked := 0
+	for _, d.fs = range d.interruptedCompactions() {
+		if must.Value(verification.CompactedTo(d.fs, lossLog)) != 4 {
+			continue
+		}
+		checked++
+		without(6)(d)
+		found := d.verifyFinds()
+		if !slices.ContainsFunc(found, func(f verify.Finding) bool { return isLoss(f) && f.Offset == 6 }) {
+			t.Fatalf("want a loss from offset 6, got:\n%s", offlinetest.Texts(found))
+		}
+	}
+	if checked == 0 {
+		t.Error("no compaction stopped at the second segment")
+	}
+}
+
+// Kafka's cleaner leaves no record of its progress, so an unsealed gap has two possible causes.
+func TestOnlyAnUnprovenGapMentionsTheCleaner(t *testing.T) {
+	for _, sealed := range []bool{true, false} {
+		d := newLossDir(t, steps{compacted, extended, entry(cleanerOffsets, 62), without(65)})
+		if !sealed {
+			withoutSeals(d)
+		}
+		if text := offlinetest.Texts(d.verifyFinds()); strings.Contains(text, "Kafka was stopped") == sealed {
+			t.Errorf("sealed is %t:\n%s", sealed, text)
+		}
+	}
+}
