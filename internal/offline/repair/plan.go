@@ -94,15 +94,21 @@ func (p *partitionPlan) make() (err error) {
 	return nil
 }
 
-// planSeals adds a first step that removes the verification records (seals), which the repair makes stale.
+// planSeals adds a first step that removes the verification records (seals), which the repair makes stale. It keeps
+// the end of the compacted segments, without which their gaps could look like a loss.
 func (p *partitionPlan) planSeals() {
 	if len(p.steps) == 0 || !slices.Contains(p.listing.Others, verification.File) {
 		return
 	}
 	name := p.path(verification.File)
 	p.steps = slices.Insert(p.steps, 0, step{
-		action: Action{File: name, What: "remove it; the broker recreates it"},
-		do:     func(fsys vfs.FS) error { return RemoveDurably(fsys, name) },
+		action: Action{File: name, What: "remove the verification records; the broker recreates them"},
+		do: func(fsys vfs.FS) error {
+			if end, _ := verification.CompactedTo(fsys, p.target.Dir); end > 0 { // an unreadable file is removed
+				return vfs.WriteFileAtomic(fsys, name, verification.EncodeWithoutSeals(end))
+			}
+			return RemoveDurably(fsys, name)
+		},
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"tidemark/internal/offline/verify"
 	"tidemark/internal/storage/commitlog"
+	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/integrity/verification"
 	"tidemark/internal/storage/jobs/cleaner"
 	"tidemark/record"
@@ -70,9 +71,10 @@ func (d *lossDir) interruptedCompactions() (crashed []*vfs.Mem) {
 	return crashed
 }
 
+func isError(f verify.Finding) bool { return f.Severity == verify.Error }
+
 // In these logs, no batch and no gap inside a segment shows that the cleaner has run.
 func TestInterruptedCompactionIsNoError(t *testing.T) {
-	isError := func(f verify.Finding) bool { return f.Severity == verify.Error }
 	for _, keys := range []string{"ab|cb|db|eb|", "a|b|b|b|b|", "acd|bbb|bbb|bbb|"} {
 		for _, policy := range []string{"compact", "delete"} {
 			d := newLossDir(t, steps{withKeys(keys), withConfig("cleanup.policy", policy)})
@@ -104,6 +106,30 @@ func TestInterruptedCompactionHidesNoLaterLoss(t *testing.T) {
 	}
 	if checked == 0 {
 		t.Error("no compaction stopped at the second segment")
+	}
+}
+
+func TestInterruptedCompactionHidesNoGapInALaterSegment(t *testing.T) {
+	d := newLossDir(t, steps{withKeys("ab|cb|def|")})
+	d.fs = d.interruptedCompactions()[1] // the first segment is about to be replaced
+	name := layout.FileName(4, layout.Log)
+	data := offlinetest.Read(t, d.fs, lossLog, name)
+	batchSize := len(data) / 3
+	d.write(lossLog+"/"+name, slices.Delete(data, batchSize, 2*batchSize))
+	found := d.verifyFinds()
+	if !slices.ContainsFunc(found, func(f verify.Finding) bool { return isLoss(f) && f.Offset == 5 }) {
+		t.Errorf("want a loss from offset 5, got:\n%s", offlinetest.Texts(found))
+	}
+}
+
+func TestRepairKeepsTheProgressOfACompaction(t *testing.T) {
+	d := newLossDir(t, steps{withKeys("ab|cb|db|eb|"), compacted})
+	disks := d.interruptedCompactions()
+	d.fs = disks[len(disks)-1] // only the cleaner's checkpoint is missing
+	removeFiles(t, d.fs, lossLog, layout.FileName(6, layout.TimeIndex))
+	offlinetest.Repair(t, d.fs, "/data", true)
+	if found := d.verifyFinds(); slices.ContainsFunc(found, isError) {
+		t.Errorf("after the repair:\n%s", offlinetest.Texts(found))
 	}
 }
 

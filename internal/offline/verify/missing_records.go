@@ -39,9 +39,8 @@ type logContext struct {
 func (c *dirCheck) readLogContext(dir *dirState, s *target.Settings) logContext {
 	t := c.target
 	cfg, set := s.Topic(t)
-	logCtx := logContext{dir: dir, untiered: cfg.RemoteLogDeleteOnDisable}
+	logCtx := logContext{dir: dir, compacted: cfg.CleanupPolicy.Compact(), untiered: cfg.RemoteLogDeleteOnDisable}
 	logCtx.compactedTo, _ = verification.CompactedTo(c.fs, t.Dir) // unreadable verification records count as missing
-	logCtx.compacted = cfg.CleanupPolicy.Compact() || logCtx.compactedTo > 0
 	logCtx.FirstDirty = math.MaxInt64
 	if dir != nil && t.State == layout.Live {
 		logCtx.Log = dir.Log(t.TopicPartition())
@@ -174,7 +173,7 @@ func (c *dirCheck) gap(base, pos, from, to int64, where string, kept bool) Findi
 // between two segments is still a loss if the cleaner's checkpoint or the verification records (seals) show that the
 // cleaner did not cause it, and neither segment looks compacted.
 func (c *dirCheck) gaps(reports []SegmentReport, logCtx logContext) {
-	uncompacted := firstUncompacted(reports, max(logCtx.FirstDirty, logCtx.compactedTo))
+	uncompacted := firstUncompacted(reports, logCtx.FirstDirty)
 	sealed, _ := logCtx.Gaps(logCtx.seals, func(i int) (int64, error) { return reports[i].bytes, nil },
 		func(i int) (int64, error) { return reports[i].next, nil })
 	compacted := logCtx.compacted
@@ -183,7 +182,7 @@ func (c *dirCheck) gaps(reports []SegmentReport, logCtx logContext) {
 	}
 	for i := range reports {
 		r := &reports[i]
-		if r.gaps > 0 && !compacted {
+		if r.gaps > 0 && !compacted && r.Base >= logCtx.compactedTo {
 			c.finds.add(c.gap(r.Base, r.firstGapPos, r.firstGap[0], r.firstGap[1], "inside the segment", c.keptCut(r.Base)))
 		}
 		if i == 0 || reports[i-1].Corrupt || reports[i-1].next >= r.Base ||
@@ -192,6 +191,9 @@ func (c *dirCheck) gaps(reports []SegmentReport, logCtx logContext) {
 		}
 		before := &reports[i-1]
 		proven := slices.ContainsFunc(sealed, func(g dataloss.Gap) bool { return g.From == before.next })
+		if !proven && r.Base <= logCtx.compactedTo {
+			continue
+		}
 		untouched := proven || logCtx.onlyCleaner && before.next >= uncompacted
 		if compacted && (!untouched || before.Compacted || r.Compacted) {
 			continue

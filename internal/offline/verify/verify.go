@@ -281,7 +281,8 @@ func (v *verifier) start(p *partitionCheck, wanted []int) {
 		plan := &segmentPlan{
 			fs: v.fs, target: p.target, base: f.Logs[at], nextBase: f.NextBase(at),
 			inUse: p.files.inUse, clean: p.closed(), epochs: p.files.epochs, snapshots: f.Snapshots,
-			progress: v.o.Progress, logStart: p.logCtx.StartOffset, logCompacted: p.logCtx.compacted,
+			progress: v.o.Progress, logStart: p.logCtx.StartOffset,
+			logCompacted: p.logCtx.compacted || p.logCtx.compactedTo > 0,
 		}
 		v.group.Go(func() error {
 			defer func() { p.left <- struct{}{} }()

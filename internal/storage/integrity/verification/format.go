@@ -212,6 +212,11 @@ func Encode(seals []segment.Seal, metadata []segment.Metadata) []byte {
 	return data
 }
 
+// EncodeWithoutSeals returns a [File] that holds only the offset for [CompactedTo].
+func EncodeWithoutSeals(compactedTo int64) []byte {
+	return appendFrame([]byte(magic), encodeCompactedTo(compactedTo))
+}
+
 func appendFrame(dst, body []byte) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(body)))
 	dst = binary.BigEndian.AppendUint32(dst, crc32.Checksum(body, crcTable))
