@@ -34,6 +34,8 @@ func (c *clusterConnection) close() {
 	}
 }
 
+var errNothingReadable = errors.New("none of the selected partitions can be read")
+
 // clusterTargets returns the readable partitions that match --topic and --partition, and reports the others.
 func (o *options) clusterTargets() ([]target.Target, error) {
 	if _, err := o.topics.Match(""); err != nil {
@@ -56,7 +58,7 @@ func (o *options) clusterTargets() ([]target.Target, error) {
 	}
 	targets := o.openInCluster(o.live.selected)
 	if len(targets) == 0 {
-		return nil, errors.New("none of the selected partitions can be read")
+		return nil, errNothingReadable
 	}
 	return targets, nil
 }

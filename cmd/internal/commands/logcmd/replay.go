@@ -185,6 +185,9 @@ func (r *replayRun) run(args []string) error {
 	if in.targets, err = r.withoutTarget(in.targets); err != nil {
 		return err
 	}
+	if in.targets, err = r.reopenIfBehind(in.targets); err != nil {
+		return err
+	}
 	s, err := r.newSelection(args, in, r.flagsOfFirstRun())
 	if err != nil {
 		return err
