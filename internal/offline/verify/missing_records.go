@@ -206,9 +206,9 @@ func (c *dirCheck) gaps(reports []SegmentReport, logCtx logContext) {
 	}
 }
 
-// firstUncompacted moves the first dirty offset past the segments that look compacted. Kafka's cleaner replaces segments
-// in order and records nothing until it has finished, so an interruption leaves them above the checkpoint. A segment
-// that has lost only its last batches cannot be recognized.
+// firstUncompacted moves the first dirty offset past the segments that look compacted. Kafka's cleaner replaces
+// segments in order and records nothing until it has finished, so an interruption leaves them above the checkpoint. A
+// segment that has lost only its last batches cannot be recognized.
 func firstUncompacted(reports []SegmentReport, firstDirty int64) int64 {
 	for i := range len(reports) - 1 {
 		r := &reports[i]
