@@ -1,11 +1,13 @@
 package logcmd
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"tidemark/cmd/internal/cli"
 	"tidemark/cmd/internal/client/clusterlog"
 	"tidemark/cmd/internal/client/registryclient"
 	"tidemark/internal/config"
@@ -34,7 +36,19 @@ func (c *clusterConnection) close() {
 	}
 }
 
-var errNothingReadable = errors.New("none of the selected partitions can be read")
+type connectFunc func(context.Context, *cli.Env, cli.Properties) (*clusterlog.Cluster, error)
+
+func (o *options) connectSource(connect connectFunc) (*clusterlog.Cluster, error) {
+	settings, err := o.cluster.Settings(o.Env)
+	if err != nil {
+		return nil, err
+	}
+	c, err := connect(o.ctx, o.Env, settings)
+	if err != nil {
+		return nil, fmt.Errorf("--bootstrap-server %s: %w", o.cluster.Bootstrap, err)
+	}
+	return c, nil
+}
 
 // clusterTargets returns the readable partitions that match --topic and --partition, and reports the others.
 func (o *options) clusterTargets() ([]target.Target, error) {
@@ -45,12 +59,9 @@ func (o *options) clusterTargets() ([]target.Target, error) {
 		return nil, fmt.Errorf("clients cannot read %s: specify its directory on a node instead of --bootstrap-server",
 			kafka.MetadataTopic)
 	}
-	settings, err := o.cluster.Settings(o.Env)
-	if err != nil {
+	var err error
+	if o.live.Cluster, err = o.connectSource(clusterlog.Connect); err != nil {
 		return nil, err
-	}
-	if o.live.Cluster, err = clusterlog.Connect(o.ctx, o.Env, settings); err != nil {
-		return nil, fmt.Errorf("--bootstrap-server %s: %w", o.cluster.Bootstrap, err)
 	}
 	o.live.MaxLateness = o.cluster.maxLateness
 	if o.live.selected, err = o.selectInCluster(); err != nil {
@@ -58,7 +69,7 @@ func (o *options) clusterTargets() ([]target.Target, error) {
 	}
 	targets := o.openInCluster(o.live.selected)
 	if len(targets) == 0 {
-		return nil, errNothingReadable
+		return nil, errors.New("none of the selected partitions can be read")
 	}
 	return targets, nil
 }

@@ -171,6 +171,15 @@ func (r *replayRun) connectTarget() (_ *cli.Admin, err error) {
 }
 
 func (r *replayRun) run(args []string) error {
+	// The plan is loaded first. An overlapping run can save one at any time, and its records would seem to be lost if
+	// the partitions and offsets of the source were older.
+	command, err := r.commandIdentity(args)
+	if err != nil {
+		return err
+	}
+	if err := r.writer.Open(r.ctx, command); err != nil {
+		return err
+	}
 	in, err := r.openRecords(args)
 	if err != nil {
 		return err
@@ -179,13 +188,7 @@ func (r *replayRun) run(args []string) error {
 	if err := r.checkLeaders(in.targets); err != nil {
 		return err
 	}
-	if err := r.writer.Open(r.ctx, r.commandIdentity(args, in.zone)); err != nil {
-		return err
-	}
 	if in.targets, err = r.withoutTarget(in.targets); err != nil {
-		return err
-	}
-	if in.targets, err = r.reopenIfBehind(in.targets); err != nil {
 		return err
 	}
 	s, err := r.newSelection(args, in, r.flagsOfFirstRun())
@@ -219,7 +222,9 @@ func (r *replayRun) carryOut(s *selection, described copytopic.Selection, follow
 	omitted := r.printOmitted()
 	r.surveyOmissions = len(omitted)
 	if r.live.incomplete || len(r.omitted.failing()) > r.lossesReported {
-		r.omitLost(status)
+		if !r.live.incomplete { // otherwise the records may only be unreadable
+			r.omitLost(status)
+		}
 		r.printRefusedAsPartial(status)
 		return false, nil // the omissions set the exit status
 	}

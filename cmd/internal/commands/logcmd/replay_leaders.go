@@ -2,7 +2,6 @@ package logcmd
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,31 +15,6 @@ import (
 
 // leaderCheckTimeout limits the wait for a broker that is down but still listed.
 const leaderCheckTimeout = 2 * time.Second
-
-// reopenIfBehind looks up the offsets of the sources again if the saved plan has later ones. Another run may have made
-// it since the first lookup, and its last records would then seem to be lost.
-func (r *replayRun) reopenIfBehind(sources []target.Target) ([]target.Target, error) {
-	if !r.readsCluster() {
-		return sources, nil
-	}
-	planned := map[kafka.TopicPartition]int64{}
-	for _, s := range r.writer.Status().Sources {
-		planned[s.Name()] = s.End
-	}
-	// The stable offset is never above the end offset, so this test covers both isolation levels.
-	isBehind := func(t target.Target) bool { return t.Source.Info().Stable < planned[t.TopicPartition()] }
-	if !slices.ContainsFunc(sources, isBehind) {
-		return sources, nil
-	}
-	var names []kafka.TopicPartition
-	for _, t := range sources {
-		names = append(names, t.TopicPartition())
-	}
-	if sources = r.openInCluster(names); len(sources) == 0 {
-		return nil, errNothingReadable
-	}
-	return sources, r.checkLeaders(sources)
-}
 
 // checkLeaders returns an error if any broker knows a later leader of a source partition. A leader that does not know
 // that it was deposed reports an old end offset, and the plan would lack the newer records for good.

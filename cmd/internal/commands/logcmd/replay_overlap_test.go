@@ -105,20 +105,22 @@ func TestReplayKeepsTheCheckpointsOfALaterPlan(t *testing.T) {
 	s.expectRecords("b", slices.Concat(want, *later.Load())...)
 }
 
-// A run has looked up the end of the source, and only then another one saves a plan with newer records.
+// While a run starts, another one saves a plan with newer records and another partition.
 func TestReplayFollowsAPlanThatIsNewerThanItsStart(t *testing.T) {
 	t.Parallel()
 	for _, flags := range []string{"--topic a --as b --apply", "--topic a --as b --apply --catch-up"} {
 		s := newReplayScene(t)
 		s.create("a", 1)
-		s.create("b", 1)
+		s.create("b", 2)
 		want := s.fill("a", 1, 3)
 		var later atomic.Pointer[[]*kgo.Record]
 		s.broker.Inject(kmsg.OffsetFetch, tidemarktest.Fault{Times: 1,
 			Hook: func(context.Context, *tidemarktest.Request) kmsg.Response {
 				next := *s
 				next.now = s.now.Add(time.Second)
-				later.Store(new(next.fill("a", 1, 2)))
+				must.Value(s.admin.CreatePartitions(t.Context(), 1, "a"))
+				next.client = s.dial() // the old client knows only one partition
+				later.Store(new(next.fill("a", 2, 2)))
 				defer s.broker.Inject(kmsg.Produce, tidemarktest.Fault{Err: kerr.InvalidRecord}).Remove()
 				if output, status := next.replay(flags); status == 0 {
 					t.Errorf("the other run has not failed:\n%s", output)

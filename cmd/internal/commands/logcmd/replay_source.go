@@ -58,10 +58,19 @@ func (s *selectionFlags) filterIdentity() string {
 }
 
 // commandIdentity describes the arguments, whatever they select by now.
-func (r *replayRun) commandIdentity(args []string, zone *time.Location) string {
+func (r *replayRun) commandIdentity(args []string) (string, error) {
+	zone, err := r.Location()
+	if err != nil {
+		return "", err
+	}
 	var sources []string
 	if r.readsCluster() {
-		sources = append(sources, r.live.ID())
+		source, err := r.connectSource(clusterlog.ConnectQuietly)
+		if err != nil {
+			return "", err
+		}
+		defer source.Close()
+		sources = append(sources, source.ID())
 	}
 	for _, arg := range args {
 		if path, err := filepath.Abs(arg); err == nil && !strings.Contains(arg, "://") {
@@ -70,7 +79,7 @@ func (r *replayRun) commandIdentity(args []string, zone *time.Location) string {
 		sources = append(sources, arg)
 	}
 	return identityOf(sortedSet(sources), r.Point, r.history, sortedSet(r.topics), r.parts, r.flags.filterIdentity(),
-		spelledBound(r.flags.from, zone, 0), spelledBound(r.flags.to, zone, math.MaxInt64))
+		spelledBound(r.flags.from, zone, 0), spelledBound(r.flags.to, zone, math.MaxInt64)), nil
 }
 
 // spelledBound is the same for all spellings of a bound. The offset open is the same as no bound.
