@@ -127,9 +127,10 @@ func TestRepairKeepsTheProgressOfACompaction(t *testing.T) {
 	disks := d.interruptedCompactions()
 	d.fs = disks[len(disks)-1] // only the cleaner's checkpoint is missing
 	removeFiles(t, d.fs, lossLog, layout.FileName(6, layout.TimeIndex))
-	offlinetest.Repair(t, d.fs, "/data", true)
-	if found := d.verifyFinds(); slices.ContainsFunc(found, isError) {
-		t.Errorf("after the repair:\n%s", offlinetest.Texts(found))
+	_, actions, left, err := offlinetest.Repair(t, d.fs, "/data", true)
+	must.Succeed(t, err)
+	if found := append(left, d.verifyFinds()...); len(actions) == 0 || slices.ContainsFunc(found, isError) {
+		t.Errorf("after %d actions:\n%s", len(actions), offlinetest.Texts(found))
 	}
 }
 
