@@ -2,7 +2,6 @@ package verify_test
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -13,7 +12,7 @@ import (
 	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/integrity/verification"
 	"tidemark/internal/storage/jobs/cleaner"
-	"tidemark/record"
+	"tidemark/test/harness/logtest"
 	"tidemark/test/harness/must"
 	"tidemark/test/harness/offlinetest"
 	"tidemark/vfs"
@@ -34,26 +33,23 @@ func withKeys(keys string) step {
 				must.Succeed(d.t, log.Roll())
 				continue
 			}
-			o := record.DefaultBuilderOptions()
-			o.BaseOffset, o.LeaderEpoch = log.EndOffset(), 0
-			b := record.NewBuilder(o)
-			must.Succeed(d.t, b.Append(1_700_000_000_000, []byte{byte(key)}, make([]byte, 100), nil))
-			must.Value(log.AppendAsFollower(b.Bytes()))
+			d.appendTo(log, 0, []byte{byte(key)}, make([]byte, 100))
 		}
 		must.Succeed(d.t, log.Close())
 	}
 }
 
 // interruptedCompactions returns the disks that a kill or a power loss before each rename of a compaction leaves.
-func (d *lossDir) interruptedCompactions() (crashed []*vfs.Mem) {
-	disk, rng := d.fs.(*vfs.Mem), rand.New(rand.NewPCG(1, 1))
+func (d *lossDir) interruptedCompactions() []*vfs.Mem {
+	disk := d.fs.(*vfs.Mem)
 	disk.SyncAll()
-	d.fs = faultfs.Wrap(disk, faultfs.Func(func(op faultfs.Op, _ string) error {
-		if op == faultfs.Rename {
-			crashed = append(crashed, disk.CrashClone(rng, 0), disk.CrashClone(rng, 1))
-		}
-		return nil
-	}))
+	return logtest.CrashesBefore(faultfs.Rename, disk, []float64{0, 1}, func(fsys vfs.FS) {
+		d.fs = fsys
+		d.runCleaner()
+	})
+}
+
+func (d *lossDir) runCleaner() {
 	log := d.open(lossLog)
 	cfg := log.Config()
 	cfg.CleanupPolicy, cfg.SegmentBytes = commitlog.CleanupCompact, 200 // too small to merge segments
@@ -68,7 +64,6 @@ func (d *lossDir) interruptedCompactions() (crashed []*vfs.Mem) {
 		d.t.Fatal("not compacted")
 	}
 	must.Succeed(d.t, log.Close())
-	return crashed
 }
 
 func isError(f verify.Finding) bool { return f.Severity == verify.Error }

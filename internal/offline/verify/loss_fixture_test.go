@@ -88,17 +88,17 @@ func (d *lossDir) open(dir string) *commitlog.Log {
 		Clock: time.Now, LastRun: recovery.LastRun{Clean: true}}))
 }
 
-func (d *lossDir) appendTo(log *commitlog.Log, epoch int32, value []byte) {
+func (d *lossDir) appendTo(log *commitlog.Log, epoch int32, key, value []byte) {
 	o := record.DefaultBuilderOptions()
 	o.BaseOffset, o.LeaderEpoch = log.EndOffset(), epoch
 	b := record.NewBuilder(o)
-	must.Succeed(d.t, b.Append(1_900_000_000_000, nil, value, nil))
+	must.Succeed(d.t, b.Append(1_900_000_000_000, key, value, nil))
 	must.Value(log.AppendAsFollower(b.Bytes()))
 }
 
 func (d *lossDir) addMetadata(version int16, body metadata.Body) {
 	log := d.open("/data/" + layout.MetadataDir)
-	d.appendTo(log, 1, must.Value(metadata.Record{Version: version, Body: body}.AppendTo(nil)))
+	d.appendTo(log, 1, nil, must.Value(metadata.Record{Version: version, Body: body}.AppendTo(nil)))
 	must.Succeed(d.t, log.Close())
 }
 
@@ -141,7 +141,7 @@ func extended(d *lossDir) {
 	log := d.open(lossLog)
 	must.Succeed(d.t, log.Roll())
 	for range 3 {
-		d.appendTo(log, 0, []byte("v"))
+		d.appendTo(log, 0, nil, []byte("v"))
 		must.Succeed(d.t, log.Roll())
 	}
 	must.Succeed(d.t, log.Close())

@@ -9,6 +9,7 @@ import (
 	"tidemark/internal/kafka"
 	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/jobs/cleaner"
+	"tidemark/test/harness/logtest"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
 	"tidemark/vfs/faultfs"
@@ -55,24 +56,9 @@ func (k replicaKind) diskWithKeys(t *testing.T, keys string) *vfs.Mem {
 	return disk
 }
 
-// crashesBefore calls work, and returns the disks that crashes before each of its operations of one kind would leave.
-// Each share is the part of the unsynced changes that a crash keeps.
-func crashesBefore(kind faultfs.Op, disk *vfs.Mem, shares []float64, work func(vfs.FS)) (crashed []*vfs.Mem) {
-	rng := rand.New(rand.NewPCG(1, 1))
-	work(faultfs.Wrap(disk, faultfs.Func(func(op faultfs.Op, _ string) error {
-		if op == kind {
-			for _, share := range shares {
-				crashed = append(crashed, disk.CrashClone(rng, share))
-			}
-		}
-		return nil
-	})))
-	return crashed
-}
-
 func (k replicaKind) interruptedCompactions(t *testing.T, keys string, shares ...float64) []*vfs.Mem {
 	t.Helper()
-	return crashesBefore(faultfs.Rename, k.diskWithKeys(t, keys), shares, func(fsys vfs.FS) {
+	return logtest.CrashesBefore(faultfs.Rename, k.diskWithKeys(t, keys), shares, func(fsys vfs.FS) {
 		s := k.open(t, fsys, commitlog.CleanupCompact)
 		k.lead(must.Value(s.Log(partitionA)))
 		if !s.Cleaner().Pass(t.Context()) {
@@ -110,7 +96,7 @@ func TestInterruptedRecoveryOfACompactionLeavesNoHoles(t *testing.T) {
 	kind := replicaKind{sole: true}
 	restart := func(fsys vfs.FS) { kind.open(t, fsys, commitlog.CleanupDelete) }
 	for _, killed := range kind.interruptedCompactions(t, keys, 1) {
-		for _, disk := range crashesBefore(faultfs.Remove, killed, []float64{0, 0.5, 1}, restart) {
+		for _, disk := range logtest.CrashesBefore(faultfs.Remove, killed, []float64{0, 0.5, 1}, restart) {
 			kind.wantIntact(t, disk, commitlog.CleanupDelete, len(keys))
 		}
 	}
