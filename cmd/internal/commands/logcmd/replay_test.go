@@ -158,6 +158,23 @@ func TestReplayAfterRecordsWereDeleted(t *testing.T) {
 	s.expectRecords("late", slices.Concat(want[:60], want[590:])...)
 }
 
+func TestReplayDoesNotReportUnreadableRecordsAsDeleted(t *testing.T) {
+	t.Parallel()
+	s := newReplayScene(t)
+	want := s.fillLarge("a", 1)
+	s.create("readable", 1)
+	const flags = "--topic a,readable --as b --apply"
+	s.interrupt(flags)
+	denial := s.broker.Inject(kmsg.Fetch, tidemarktest.Fault{Topic: "a", Err: kerr.TopicAuthorizationFailed})
+	output, status := s.replay(flags)
+	if status != 2 || !strings.Contains(output, "try again") || strings.Contains(output, "no longer has") {
+		t.Errorf("the run that cannot read exits with %d:\n%s", status, output)
+	}
+	denial.Remove()
+	s.expect(flags, 0)
+	s.expectRecords("b", want...)
+}
+
 // Other clients overwrite the keys that an interrupted run has written, and compaction removes its batches.
 func TestReplayAfterCompactionOfTheTarget(t *testing.T) {
 	t.Parallel()
