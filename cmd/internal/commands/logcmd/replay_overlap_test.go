@@ -119,8 +119,8 @@ func TestReplayFollowsAPlanThatIsNewerThanItsStart(t *testing.T) {
 				next := *s
 				next.now = s.now.Add(time.Second)
 				must.Value(s.admin.CreatePartitions(t.Context(), 1, "a"))
-				next.client = s.dial() // the old client knows only one partition
-				later.Store(new(next.fill("a", 2, 2)))
+				next.client = s.dial()                  // the old client knows only one partition
+				later.Store(new(next.fill("a", 2, 40))) // one batch for each partition
 				defer s.broker.Inject(kmsg.Produce, tidemarktest.Fault{Err: kerr.InvalidRecord}).Remove()
 				if output, status := next.replay(flags); status == 0 {
 					t.Errorf("the other run has not failed:\n%s", output)
