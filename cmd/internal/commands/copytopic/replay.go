@@ -117,9 +117,19 @@ func (r *Replay) Open(ctx context.Context, command string) error {
 	return r.resume(ctx)
 }
 
-// Target returns the id of the target's cluster and its own, if it exists.
-func (r *Replay) Target() (cluster string, id kafka.UUID) {
-	return r.target.cluster, kafka.UUID(r.target.id)
+// TargetID returns zero for a target that Open has not found and Write has not created.
+func (r *Replay) TargetID() kafka.UUID { return kafka.UUID(r.target.id) }
+
+// FindTarget returns the id of the target's cluster and its own, if it exists. It also finds a target that another
+// client has created since Open.
+func (r *Replay) FindTarget(ctx context.Context) (cluster string, id kafka.UUID, _ error) {
+	t := *r.target // a copy, because Write checks a topic that Open has not found
+	if !r.targetExists() {
+		if err := t.lookUp(ctx, 0); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+			return "", kafka.UUID{}, fmt.Errorf("look up topic %s: %w", t.name, err)
+		}
+	}
+	return t.cluster, kafka.UUID(t.id), nil
 }
 
 func (r *Replay) targetExists() bool { return len(r.target.partitions) > 0 }

@@ -261,7 +261,7 @@ func (r *replayRun) newerOffsets(s copytopic.ReplayStatus) int64 {
 		return 0
 	}
 	n := r.writer.NewerOffsets()
-	_, id := r.writer.Target()
+	id := r.writer.TargetID()
 	isTarget := func(x copytopic.ReplaySource) bool { return x.Topic == r.flags.as && x.TopicID == id.String() }
 	if slices.ContainsFunc(s.Sources, isTarget) {
 		n -= s.Earlier

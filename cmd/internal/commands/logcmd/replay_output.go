@@ -68,6 +68,8 @@ func (r *replayRun) printRefusedAsPartial(s copytopic.ReplayStatus) {
 	advice := fmt.Sprintf("to replay the %s anyway, pass --fail-if-partial=false",
 		numFmt.Count(s.Selected-s.Earlier-s.Lost, "remaining record"))
 	switch {
+	case r.live.incomplete && s.Resumed: // another selection would be another replay, and repeat the written records
+		advice = "try again when the cluster can serve it"
 	case r.live.incomplete:
 		advice = "try again when the cluster can serve it, or leave out that part with --partition, --from or --to"
 	case s.HeldBack && s.Partial == "":

@@ -131,3 +131,19 @@ func TestReplayFollowsAPlanThatIsNewerThanItsStart(t *testing.T) {
 		s.expectRecords("b", slices.Concat(want, *later.Load())...)
 	}
 }
+
+func TestReplayDoesNotReadATargetThatIsCreatedWhileItStarts(t *testing.T) {
+	t.Parallel()
+	s := newReplayScene(t)
+	s.create("a1", 1)
+	want := s.fill("a1", 1, 3)
+	var others atomic.Pointer[[]*kgo.Record]
+	s.broker.Inject(kmsg.Metadata, tidemarktest.Fault{Topic: "all", Times: 1, After: true,
+		Hook: func(context.Context, *tidemarktest.Request) kmsg.Response {
+			s.create("all", 1)
+			others.Store(new(s.fill("all", 1, 2)))
+			return nil
+		}})
+	s.expect("--topic a* --as all --apply", 0, "topic all is not read, because it is the target")
+	s.expectRecords("all", slices.Concat(*others.Load(), want)...)
+}

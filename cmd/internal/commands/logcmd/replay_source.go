@@ -110,7 +110,10 @@ func boundIdentity(text string, zone *time.Location, offset, ms *int64, open int
 
 // withoutTarget keeps the target among several topics only if the user has named it.
 func (r *replayRun) withoutTarget(all []target.Target) ([]target.Target, error) {
-	cluster, id := r.writer.Target()
+	cluster, id, err := r.writer.FindTarget(r.ctx)
+	if err != nil {
+		return nil, err
+	}
 	isTarget := func(t target.Target) bool {
 		same := r.readsCluster() && r.live.ID() == cluster || id != kafka.UUID{} && r.topicID(t) == id
 		return t.Topic == r.flags.as && same && !t.Named() && !slices.Contains(r.topics, t.Topic)

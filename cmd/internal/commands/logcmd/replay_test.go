@@ -167,7 +167,8 @@ func TestReplayDoesNotReportUnreadableRecordsAsDeleted(t *testing.T) {
 	s.interrupt(flags)
 	denial := s.broker.Inject(kmsg.Fetch, tidemarktest.Fault{Topic: "a", Err: kerr.TopicAuthorizationFailed})
 	output, status := s.replay(flags)
-	if status != 2 || !strings.Contains(output, "try again") || strings.Contains(output, "no longer has") {
+	if status != 2 || !strings.HasSuffix(output, "try again when the cluster can serve it\n") ||
+		strings.Contains(output, "no longer has") {
 		t.Errorf("the run that cannot read exits with %d:\n%s", status, output)
 	}
 	denial.Remove()
