@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -79,6 +80,30 @@ func testLinkToAnEarlierTopicBecomesStray(t *testing.T) {
 	if end := c.EndOffset(t, "a", 0); end != 0 || len(kept) != 1 {
 		t.Errorf("the new log ends at %d; old segments: %v", end, kept)
 	}
+}
+
+// A lost log gives its directory a new id. If the controller became active again to record that id, a change in
+// progress would be sent twice, and fail because it was already made.
+func TestControllerStaysActiveAfterALostLog(t *testing.T) {
+	t.Parallel()
+	brokertest.InBothRoles(t, func(t *testing.T) {
+		dir, _ := unmountedPartition(t)
+		var logged strings.Builder
+		b := must.Value(brokertest.TryStart(t, broker.Options{Logger: slog.New(slog.NewTextHandler(&logged, nil)),
+			Properties: map[string]string{"log.dirs": dir, "listeners": "PLAINTEXT://127.0.0.1:0", brokertest.AdminKey: ""}}))
+		t.Cleanup(func() {
+			brokertest.Stop(t, b)
+			if n := strings.Count(logged.String(), "this node is the active controller"); n > 1 {
+				t.Errorf("the controller became active %d times", n)
+			}
+		})
+		c := brokertest.LedgerClient(t, b)
+		const severalTicks = 300 * time.Millisecond
+		for start := time.Now(); time.Since(start) < severalTicks; {
+			c.CreateTopic(t, "b", 1)
+			c.DeleteTopic(t, "b")
+		}
+	})
 }
 
 func TestReadOnlyExplainsABrokenLink(t *testing.T) {

@@ -98,7 +98,8 @@ func (s *testController) lead() *testController {
 	s.must(err)
 	first, err := metalog.EncodeControl(0, theEpoch, now, record.LeaderChange{LeaderID: self})
 	s.must(errors.Join(err, s.Propose(s.t.Context(), theEpoch, first), replay.Advance(s.log.Log, s.log.EndOffset())))
-	leader := active.Leader{Epoch: theEpoch, NodeID: self, DirectoryID: kafka.UUID{self}, Incarnation: kafka.UUID{self},
+	leader := active.Leader{Epoch: theEpoch, NodeID: self, Incarnation: kafka.UUID{self},
+		DirectoryID: func() kafka.UUID { return kafka.UUID{self} },
 		Controller: controller.New(controller.Options{ClusterID: "cluster", NodeID: self, MinInsyncReplicas: 1,
 			Features: metadata.SupportedFeatures(),
 			Validate: func(_ metadata.Release, _ metadata.ConfigResource, _, _ map[string]string) error { return nil }}),

@@ -135,7 +135,7 @@ func (c *Controller) Tick(ctx context.Context) error {
 	defer c.tickMu.Unlock()
 	err := c.endSessions(ctx)
 	if err == nil {
-		err = c.recordPeers(ctx)
+		err = c.recordVoters(ctx)
 	}
 	if err != nil && !c.failing && c.life.Err() == nil && ctx.Err() == nil {
 		c.opts.Logger.Error("the active controller cannot write the metadata", "error", err)

@@ -42,6 +42,7 @@ type node struct {
 	stopped error
 
 	predecessor int32
+	directoryID kafka.UUID
 	// These run before a proposal or a confirmation, if they are set.
 	proposing, confirming func(context.Context) error
 
@@ -69,7 +70,7 @@ func newDynamicNode(t *testing.T, others ...int32) *node {
 }
 
 func stoppedNode(t *testing.T, disk vfs.FS, others ...int32) *node {
-	n := &node{t: t, disk: disk, static: append([]int32{1}, others...), predecessor: -1}
+	n := &node{t: t, disk: disk, static: append([]int32{1}, others...), predecessor: -1, directoryID: kafka.UUID{1}}
 	n.millis.Store(1796008988536)
 	for _, id := range others {
 		n.addPeer(id)
@@ -150,7 +151,8 @@ func (n *node) reopen() {
 		Validate: func(_ metadata.Release, _ metadata.ConfigResource, _, _ map[string]string) error { return nil }})
 	var err error
 	n.Controller, err = Open(n.t.Context(), Options{FS: n.disk, Log: n.log, Replay: n.replay(), Consensus: n,
-		Leader: Leader{Controller: decider, Epoch: n.epoch, NodeID: 1, DirectoryID: kafka.UUID{1},
+		Leader: Leader{Controller: decider, Epoch: n.epoch, NodeID: 1,
+			DirectoryID: func() kafka.UUID { return n.directoryID },
 			Incarnation: kafka.UUID{n.run}, Clock: n.now, Random: rand.NewChaCha8([32]byte{n.run, byte(n.log.EndOffset())}),
 			Endpoints: []metadata.Endpoint{{Name: "CONTROLLER", Host: "kafka1", Port: 9093}}},
 		Predecessor: n.predecessor, Listener: "CONTROLLER", SessionTimeout: testSession,

@@ -40,11 +40,11 @@ func (c *Controller) recordSelf() error {
 	return c.writer.writeVoters(list, first)
 }
 
-// recordPeers updates the voter set with the directory ids and addresses that the other voters report. Kafka identifies
-// a voter by node id and directory id, so it would otherwise not recognize one whose disk was replaced.
-func (c *Controller) recordPeers(ctx context.Context) error {
+// recordVoters updates the voter set with the current directory ids and addresses. Kafka identifies a voter by node id
+// and directory id, so it would otherwise not recognize one whose disk was replaced.
+func (c *Controller) recordVoters(ctx context.Context) error {
 	update := func() ([]record.VoterInfo, []int32) {
-		return c.updated(c.state.Get().voters.List, c.currentPeers())
+		return c.updated(c.state.Get().voters.List, append(c.currentPeers(), c.opts.self()))
 	}
 	if _, changed := update(); len(changed) == 0 {
 		return nil
@@ -101,7 +101,7 @@ func (l *Leader) staticVoters(voters metalog.Voters, others []Peer) (list []reco
 }
 
 func (l *Leader) self() Peer {
-	self := Peer{ID: l.NodeID, DirectoryID: l.DirectoryID, HasVote: true}
+	self := Peer{ID: l.NodeID, DirectoryID: l.DirectoryID(), HasVote: true}
 	for _, e := range l.Endpoints {
 		self.Endpoints = append(self.Endpoints, record.Endpoint{Name: e.Name, Host: e.Host, Port: e.Port})
 	}

@@ -102,6 +102,12 @@ func TestLeaderRecordsItself(t *testing.T) {
 	must.Succeed(t, n.writer.writeVoters([]record.VoterInfo{old, voterOf(2)}, false))
 	n.restart()
 	n.expectVoters(voterOf(1), voterOf(2))
+
+	renamed := voterOf(1)
+	renamed.DirectoryID = kafka.UUID{12}
+	n.directoryID = renamed.DirectoryID
+	n.pass(1)
+	n.expectVoters(renamed, voterOf(2))
 }
 
 func TestAddVoterWaitsForTheLogAndTheVote(t *testing.T) {

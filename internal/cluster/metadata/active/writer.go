@@ -16,8 +16,8 @@ import (
 type Leader struct {
 	Controller    *controller.Controller
 	Epoch, NodeID int32
-	DirectoryID   kafka.UUID // id of the log directory that holds the metadata log
-	Incarnation   kafka.UUID // incarnation id of this process
+	DirectoryID   func() kafka.UUID // current id of the log directory that holds the metadata log
+	Incarnation   kafka.UUID        // incarnation id of this process
 	Endpoints     []metadata.Endpoint
 	Clock         func() time.Time
 	Random        io.Reader

@@ -150,6 +150,8 @@ func (c *Controller) FreeReserve() { c.log.FreeReserve() }
 // SetDirectoryID updates the id of the log directory. The leader then records it.
 func (c *Controller) SetDirectoryID(id kafka.UUID) { c.directoryID.Store(&id) }
 
+func (c *Controller) currentDirectoryID() kafka.UUID { return *c.directoryID.Load() }
+
 func (c *Controller) endpoints() (list []record.Endpoint) {
 	for _, e := range c.o.Endpoints {
 		list = append(list, record.Endpoint{Name: e.Name, Host: e.Host, Port: e.Port})

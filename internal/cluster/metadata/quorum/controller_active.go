@@ -11,7 +11,6 @@ import (
 	"tidemark/internal/cluster/metadata/active"
 	"tidemark/internal/cluster/metadata/controller"
 	"tidemark/internal/cluster/metadata/metalog"
-	"tidemark/internal/kafka"
 	"tidemark/internal/kafka/metadata"
 	"tidemark/internal/security/auth"
 )
@@ -48,7 +47,7 @@ func (c *Controller) activateWhenLeader() error {
 }
 
 // runActive opens an active.Controller and drives its periodic work. It returns nil when that controller closes, as it
-// does when the node loses the leadership, or when the id of the log directory changes.
+// does when the node loses the leadership.
 func (c *Controller) runActive(epoch int32) error {
 	epochCtx, end := context.WithCancel(c.life)
 	defer end()
@@ -56,8 +55,7 @@ func (c *Controller) runActive(epoch int32) error {
 		defer end()
 		_, _ = c.leadership.Await(epochCtx, func(r leadership) bool { return !c.leads(r, epoch) })
 	})
-	directoryID := *c.directoryID.Load()
-	activeCtl, err := c.openActive(epochCtx, epoch, directoryID)
+	activeCtl, err := c.openActive(epochCtx, epoch)
 	if err != nil {
 		return err
 	}
@@ -76,7 +74,7 @@ func (c *Controller) runActive(epoch int32) error {
 			c.recovered.Add(int64(activeCtl.RecoverPartitions(epochCtx)))
 		}
 	})
-	for *c.directoryID.Load() == directoryID { // if the id changes, the next activation records it
+	for {
 		_ = activeCtl.Tick(epochCtx) // it logs its failures
 		select {
 		case <-activeCtl.Done():
@@ -84,11 +82,10 @@ func (c *Controller) runActive(epoch int32) error {
 		case <-time.After(tick):
 		}
 	}
-	return nil
 }
 
 // openActive waits until the whole log is committed, including the last proposal of the previous active.Controller.
-func (c *Controller) openActive(ctx context.Context, epoch int32, directoryID kafka.UUID) (*active.Controller, error) {
+func (c *Controller) openActive(ctx context.Context, epoch int32) (*active.Controller, error) {
 	if _, err := c.leadership.Await(ctx, func(r leadership) bool { return r.committed >= c.EndOffset() }); err != nil {
 		return nil, err
 	}
@@ -99,8 +96,8 @@ func (c *Controller) openActive(ctx context.Context, epoch int32, directoryID ka
 	replay := c.replay.Fork()
 	c.stateMu.Unlock()
 	return active.Open(ctx, active.Options{FS: c.o.FS, Log: c.log, Replay: replay, Consensus: consensus{c},
-		DescribeLogs: c.options.DescribeLogs,
-		Leader:       c.o.leader(epoch, directoryID, c.options.Incarnation), Predecessor: c.predecessor.Swap(metalog.None),
+		DescribeLogs: c.options.DescribeLogs, Predecessor: c.predecessor.Swap(metalog.None),
+		Leader:   c.o.leader(epoch, c.currentDirectoryID, c.options.Incarnation),
 		Listener: c.remote.Listener, SessionTimeout: c.options.SessionTimeout, Logger: c.o.Logger, Stopped: c.stop,
 		FastFailover: c.options.FastFailover})
 }

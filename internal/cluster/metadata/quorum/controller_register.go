@@ -70,7 +70,7 @@ func (c *Controller) join(ctx context.Context) error {
 	req := kmsg.NewPtrAddRaftVoterRequest()
 	req.ClusterID = &c.remote.ClusterID
 	req.VoterID = c.o.NodeID
-	req.VoterDirectoryID = *c.directoryID.Load()
+	req.VoterDirectoryID = c.currentDirectoryID()
 	req.TimeoutMillis = int32(c.remote.RequestTimeout.Milliseconds())
 	for _, e := range c.o.Endpoints {
 		req.Listeners = append(req.Listeners, kmsg.AddRaftVoterRequestListener{Name: e.Name, Host: e.Host, Port: e.Port})

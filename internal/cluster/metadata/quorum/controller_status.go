@@ -63,7 +63,7 @@ func (c *Controller) self() active.Peer {
 	now := c.o.Clock()
 	p := c.currentParticipation()
 	return active.Peer{ID: c.o.NodeID, Address: c.address(), Responded: true, Heard: now, CaughtUp: now,
-		Incarnation: c.options.Incarnation, DirectoryID: *c.directoryID.Load(), Endpoints: c.endpoints(),
+		Incarnation: c.options.Incarnation, DirectoryID: c.currentDirectoryID(), Endpoints: c.endpoints(),
 		HasVote: p.hasVote, LowOnSpace: c.log.LowOnSpace(), EndOffset: c.EndOffset(), FirstVoters: c.firstVoters(p.voters)}
 }
 

@@ -3,6 +3,7 @@ package quorum
 import (
 	"tidemark/internal/cluster/metadata/controller"
 	"tidemark/internal/cluster/metadata/metalog"
+	"tidemark/internal/kafka"
 	"tidemark/record"
 )
 
@@ -18,7 +19,7 @@ func (s *Standalone) lead(last metalog.QuorumState) error {
 		return err
 	}
 	epoch := max(last.Epoch, s.log.LastEpoch(), s.Image().Epoch(), 0) + 1
-	s.writer.Leader = s.o.leader(epoch, s.o.DirectoryID, incarnation)
+	s.writer.Leader = s.o.leader(epoch, func() kafka.UUID { return s.o.DirectoryID }, incarnation)
 	state := metalog.QuorumState{Epoch: epoch, Leader: s.o.NodeID, Voted: metalog.None, Voters: []int32{s.o.NodeID},
 		Version: s.writer.Replay.Voters().KRaftVersion}
 	if err := s.log.Lead(state); err != nil {

@@ -44,7 +44,7 @@ type Options struct {
 	Preview *metalog.LoadResult
 }
 
-func (o *Options) leader(epoch int32, directoryID, incarnation kafka.UUID) active.Leader {
+func (o *Options) leader(epoch int32, directoryID func() kafka.UUID, incarnation kafka.UUID) active.Leader {
 	return active.Leader{Controller: o.Controller, Epoch: epoch, NodeID: o.NodeID, DirectoryID: directoryID,
 		Incarnation: incarnation, Endpoints: o.Endpoints, Clock: o.Clock, Random: o.Random}
 }
