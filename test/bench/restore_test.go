@@ -26,7 +26,7 @@ import (
 var restoreFlag = flag.Int64("restore-mb", 100, "`size` of the topics to restore and copy, in MB")
 
 // The release that the table compares with, unless -baseline is set.
-const lastRelease, lastReleaseCommit = "0.6.0", "fd77b6f7"
+const lastRelease, lastReleaseCommit = "0.7.0", "b08b83fb"
 
 // restoreCase is a topic, and the round trip to its target.
 type restoreCase struct {
