@@ -88,12 +88,14 @@ func TestControllerStaysActiveAfterALostLog(t *testing.T) {
 	t.Parallel()
 	brokertest.InBothRoles(t, func(t *testing.T) {
 		dir, _ := unmountedPartition(t)
+		inCluster := brokertest.InClusterRole(t)
 		var logged strings.Builder
 		b := must.Value(brokertest.TryStart(t, broker.Options{Logger: slog.New(slog.NewTextHandler(&logged, nil)),
 			Properties: map[string]string{"log.dirs": dir, "listeners": "PLAINTEXT://127.0.0.1:0", brokertest.AdminKey: ""}}))
 		t.Cleanup(func() {
 			brokertest.Stop(t, b)
-			if n := strings.Count(logged.String(), "this node is the active controller"); n > 1 {
+			n := strings.Count(logged.String(), "this node is the active controller")
+			if n > 1 || inCluster && n == 0 {
 				t.Errorf("the controller became active %d times", n)
 			}
 		})
