@@ -49,7 +49,7 @@ func CheckIntact(o Options, known dataloss.Log) error {
 	} else if !errors.As(err, new(*checkpoint.MalformedError)) {
 		return err
 	}
-	switch h, err := r.files().FindLosses(&known); {
+	switch h, err := r.files().FindLosses(&known, found); {
 	case err != nil:
 		return err
 	case h != nil:

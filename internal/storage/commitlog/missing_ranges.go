@@ -68,7 +68,7 @@ func (s *missingSearch) add(from, to int64) {
 }
 
 func (s *missingSearch) findLostSegments() error {
-	lost, _, err := s.r.files().FindSoleLosses(s.known, s.found.Orphans(), s.r.config().CleanupPolicy.Compact())
+	lost, _, err := s.r.files().FindSoleLosses(s.known, s.found, s.r.config().CleanupPolicy.Compact())
 	if err != nil {
 		return err
 	}

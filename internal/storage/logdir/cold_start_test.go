@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"tidemark/internal/kafka"
+	"tidemark/internal/storage/commitlog"
 	"tidemark/internal/storage/format/checkpoint"
 	"tidemark/test/harness/must"
 	"tidemark/vfs"
@@ -61,14 +62,40 @@ func TestStartupReadsPartitionsInParallel(t *testing.T) {
 	}
 }
 
-func TestFirstLookupReadsNoInodeOfASkippedSegment(t *testing.T) {
-	mem, calls := stoppedDisk(t, 1), &partitionCalls{}
+// stoppedDiskWithRolls is a stoppedDisk with one partition, which has the given number of inactive segments.
+func stoppedDiskWithRolls(t *testing.T, rolls int) *vfs.Mem {
+	mem := stoppedDisk(t, 1)
 	m := openManager(t, testOptions(mem, &byHand{}, "/data"))
-	for range 10 {
+	for range rolls {
 		must.Succeed(t, m.Locate()[0].Log.Roll())
 		appendIn(t, m.Locate()[0].Log, "v", 0)
 	}
 	must.Succeed(t, m.Close(2))
+	return mem
+}
+
+func TestStartupReadsEachInodeOnce(t *testing.T) {
+	stats := func(rolls int, replicated bool) int {
+		calls := &partitionCalls{}
+		o := testOptions(faultfs.Wrap(stoppedDiskWithRolls(t, rolls), calls), &byHand{}, "/data")
+		o.Replicated = replicated
+		m := must.Value(Open(o))
+		defer func() { must.Succeed(t, m.Close(3)) }()
+		must.Succeed(t, m.Format("testcluster", 1))
+		must.Succeed(t, m.Load(t.Context(), func(kafka.TopicPartition, kafka.UUID) Assignment {
+			return Assignment{Assigned: true, Sole: !replicated, Config: commitlog.DefaultConfig()}
+		}))
+		return calls.count[faultfs.Stat]
+	}
+	for _, replicated := range []bool{false, true} {
+		if more := stats(30, replicated) - stats(10, replicated); more != 20 {
+			t.Errorf("replicated %t: 20 more segments need %d more calls of stat", replicated, more)
+		}
+	}
+}
+
+func TestFirstLookupReadsNoInodeOfASkippedSegment(t *testing.T) {
+	mem, calls := stoppedDiskWithRolls(t, 10), &partitionCalls{}
 	log := openManager(t, testOptions(faultfs.Wrap(mem, calls), &byHand{}, "/data")).Locate()[0].Log
 	clear(calls.count)
 	_, _, err := log.OffsetForTime(1<<60, log.EndOffset(), nil)

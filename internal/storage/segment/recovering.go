@@ -3,6 +3,7 @@ package segment
 import (
 	"cmp"
 	"fmt"
+	"io/fs"
 	"os"
 
 	"tidemark/internal/storage/disk/filecache"
@@ -17,6 +18,12 @@ import (
 // Recovery reads the segments before it decides anything. They are read-only meanwhile: whatever they derive from their
 // batches stays in memory, and is stored afterwards without reading the batches again.
 type Recovering struct{ *Segment }
+
+// SetStat gives an unused segment the status of its .log file, so that [Segment.Stat] need not read it again.
+func (s Recovering) SetStat(info fs.FileInfo) {
+	s.size.Store(info.Size())
+	s.current.update(func(f *fileSet) { f.modifiedNs = info.ModTime().UnixNano() })
+}
 
 // End returns the offset and the position after the last good batch, and why any later bytes are not one.
 func (s Recovering) End(size int64) (next, pos int64, corruption, err error) { return s.findEnd(size) }

@@ -123,11 +123,11 @@ func (r *Recovery) findLosses() (lost, explained []dataloss.Gap, err error) {
 	switch {
 	case s.Kind == Replica:
 		var ranges *logfiles.LostRanges
-		if ranges, err = r.o.Dir.FindLosses(&s.Known); ranges != nil {
+		if ranges, err = r.o.Dir.FindLosses(&s.Known, r.found); ranges != nil {
 			lost = slices.Concat(s.lostFirstSegments(), ranges.Gaps)
 		}
 	case s.FindHoles && len(r.found.Logs) > 0:
-		lost, explained, err = r.o.Dir.FindSoleLosses(&s.Known, s.Orphans, s.Compacted)
+		lost, explained, err = r.o.Dir.FindSoleLosses(&s.Known, r.found, s.Compacted)
 	}
 	if len(s.splitInto) > 0 { // the first round has marked the losses, and a split leaves a shorter segment
 		return nil, nil, err

@@ -58,6 +58,9 @@ func (r *Recovery) openSegments() error {
 			s.SetLimit(all[i+1].Base)
 		}
 		r.segments = append(r.segments, s)
+		if info, known := r.found.Stats[base]; known {
+			r.at(i).SetStat(info)
+		}
 	}
 	r.attach()
 	return nil

@@ -16,6 +16,8 @@ type Listing struct {
 	Present   map[int64]segment.PresentFiles // the index files, by base offset
 	Snapshots []int64                        // offsets of the producer snapshots, ascending
 	Others    []string                       // all other file names, sorted
+	// Stats holds the status of the .log files that a search for losses has looked at, by base offset.
+	Stats map[int64]fs.FileInfo
 }
 
 // indexKinds lists the indexes that Kafka also has, by suffix.
@@ -63,6 +65,22 @@ func (d Dir) List() (*Listing, error) {
 	slices.Sort(found.Snapshots)
 	slices.Sort(found.Others)
 	return found, err
+}
+
+// statLog asks the file system only once for each .log file, because a log can have many thousands.
+func (d Dir) statLog(found *Listing, base int64) (fs.FileInfo, error) {
+	if info, known := found.Stats[base]; known {
+		return info, nil
+	}
+	info, err := d.FS.Stat(d.Join(layout.FileName(base, layout.Log)))
+	if err != nil {
+		return nil, err
+	}
+	if found.Stats == nil {
+		found.Stats = make(map[int64]fs.FileInfo, len(found.Logs))
+	}
+	found.Stats[base] = info
+	return info, nil
 }
 
 // Has reports whether the directory has a file that belongs to no segment.

@@ -19,7 +19,7 @@ type LostRanges struct {
 
 // FindLosses returns the offset ranges that a replica has certainly lost, or nil. It adds the manifest to known, and
 // reads a segment only if its recorded size suggests a loss.
-func (d Dir) FindLosses(known *dataloss.Log) (*LostRanges, error) {
+func (d Dir) FindLosses(known *dataloss.Log, found *Listing) (*LostRanges, error) {
 	if err := d.readManifest(known); err != nil || len(known.Segments) == 0 {
 		return nil, err
 	}
@@ -30,7 +30,7 @@ func (d Dir) FindLosses(known *dataloss.Log) (*LostRanges, error) {
 			return nil, err
 		}
 	}
-	gaps, err := d.findGaps(known, seals)
+	gaps, err := d.findGaps(known, found, seals)
 	all := slices.Concat(gaps, known.MarkedGaps())
 	slices.SortStableFunc(all, func(a, b dataloss.Gap) int { return cmp.Compare(a.From, b.From) })
 	switch start := known.Start(); {
@@ -49,19 +49,19 @@ func (d Dir) readManifest(known *dataloss.Log) (err error) {
 	return err
 }
 
-func (d Dir) findGaps(known *dataloss.Log, seals map[int64]segment.Seal) ([]dataloss.Gap, error) {
-	path := func(i int) string { return d.Join(layout.FileName(known.Segments[i], layout.Log)) }
+func (d Dir) findGaps(known *dataloss.Log, found *Listing, seals map[int64]segment.Seal) ([]dataloss.Gap, error) {
 	sizeOf := func(i int) (int64, error) {
-		info, err := d.FS.Stat(path(i))
+		info, err := d.statLog(found, known.Segments[i])
 		if err != nil {
 			return 0, err
 		}
 		return info.Size(), nil
 	}
 	scan := func(i int) (int64, error) {
-		next, err := segment.ScanNextOffset(d.Files, path(i), known.Segments[i])
+		base := known.Segments[i]
+		next, err := segment.ScanNextOffset(d.Files, d.Join(layout.FileName(base, layout.Log)), base)
 		if next > known.Segments[i+1] { // no checksum covers the base offset of a batch
-			next = known.Segments[i]
+			next = base
 		}
 		return next, err
 	}

@@ -10,13 +10,13 @@ import (
 )
 
 // findShortened returns the inactive segments whose indexes have an entry after their last batch, except those in
-// found. That proves a loss even in a compacted log, because every cleaner and repair replaces the indexes together
+// lost. That proves a loss even in a compacted log, because every cleaner and repair replaces the indexes together
 // with the log. It reads a segment only if that is empty or smaller than its recorded size.
-func (d Dir) findShortened(known *dataloss.Log, seals map[int64]segment.Seal, found []dataloss.Gap,
+func (d Dir) findShortened(known *dataloss.Log, found *Listing, seals map[int64]segment.Seal, lost []dataloss.Gap,
 ) (gaps []dataloss.Gap, _ error) {
 	for i, base := range known.Segments[:len(known.Segments)-1] {
 		next := known.Segments[i+1]
-		if next <= known.StartOffset || slices.ContainsFunc(found, func(g dataloss.Gap) bool { return g.Segment == base }) {
+		if next <= known.StartOffset || slices.ContainsFunc(lost, func(g dataloss.Gap) bool { return g.Segment == base }) {
 			continue
 		}
 		recordedSize := max(seals[base].SizeBytes, known.Manifest.Sizes[base])
@@ -24,8 +24,7 @@ func (d Dir) findShortened(known *dataloss.Log, seals map[int64]segment.Seal, fo
 		if !known.Clean && recordedSize == 0 && next > known.RecoveryPoint {
 			continue
 		}
-		name := d.Join(layout.FileName(base, layout.Log))
-		info, err := d.FS.Stat(name)
+		info, err := d.statLog(found, base)
 		if err != nil {
 			return nil, err
 		}
@@ -36,7 +35,7 @@ func (d Dir) findShortened(known *dataloss.Log, seals map[int64]segment.Seal, fo
 		if indexed < max(base, known.StartOffset) || indexed >= next {
 			continue
 		}
-		end, err := segment.ScanNextOffset(d.Files, name, base)
+		end, err := segment.ScanNextOffset(d.Files, d.Join(layout.FileName(base, layout.Log)), base)
 		if err != nil {
 			return nil, err
 		}

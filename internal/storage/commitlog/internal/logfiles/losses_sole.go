@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	"tidemark/internal/storage/format/layout"
 	"tidemark/internal/storage/integrity/dataloss"
 	"tidemark/internal/storage/integrity/verification"
 	"tidemark/internal/storage/segment"
@@ -17,9 +16,9 @@ import (
 // by any broker, nor "tidemark log repair".
 
 // FindSoleLosses returns the segments that are certainly missing or shortened, except at the end of the log. It also
-// returns the gaps that have another explanation, whose verification records are outdated. orphans are the base offsets
-// of indexes without a log. The log must have a segment.
-func (d Dir) FindSoleLosses(known *dataloss.Log, orphans []int64, compacted bool,
+// returns the gaps that have another explanation, whose verification records are outdated. The log must have a
+// segment.
+func (d Dir) FindSoleLosses(known *dataloss.Log, found *Listing, compacted bool,
 ) (lost, explained []dataloss.Gap, err error) {
 	if err := d.readManifest(known); err != nil {
 		return nil, nil, err
@@ -36,11 +35,11 @@ func (d Dir) FindSoleLosses(known *dataloss.Log, orphans []int64, compacted bool
 	var gaps []dataloss.Gap
 	if !compacted { // compaction changes sizes and removes files before it is checkpointed
 		unrecorded := map[int64]bool{}
-		for _, base := range orphans {
+		for _, base := range found.Orphans() {
 			unrecorded[base] = seals[base].SizeBytes+metadata[base].SizeBytes+known.Manifest.Sizes[base] == 0
 			seals[base] = segment.Seal{SizeBytes: 1}
 		}
-		if gaps, err = d.findGaps(known, seals); err != nil {
+		if gaps, err = d.findGaps(known, found, seals); err != nil {
 			return nil, nil, err
 		}
 		for i := range gaps {
@@ -51,7 +50,7 @@ func (d Dir) FindSoleLosses(known *dataloss.Log, orphans []int64, compacted bool
 		bases := slices.AppendSeq(slices.Collect(maps.Keys(seals)), maps.Keys(known.Manifest.Sizes))
 		lost = known.SegmentsFrom(start.Offset, slices.Values(bases))
 	}
-	stat := func(base int64) (fs.FileInfo, error) { return d.FS.Stat(d.Join(layout.FileName(base, layout.Log))) }
+	stat := func(base int64) (fs.FileInfo, error) { return d.statLog(found, base) }
 	removed, err := known.RemovedSegments(metadata, stat)
 	if err != nil {
 		return nil, nil, err
@@ -68,6 +67,6 @@ func (d Dir) FindSoleLosses(known *dataloss.Log, orphans []int64, compacted bool
 			lost = append(lost, gap)
 		}
 	}
-	shortened, err := d.findShortened(known, seals, lost)
+	shortened, err := d.findShortened(known, found, seals, lost)
 	return append(lost, shortened...), explained, err
 }
