@@ -1,9 +1,11 @@
 package segment
 
 import (
+	"io/fs"
 	"maps"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"tidemark/internal/storage/disk/filecache"
 	"tidemark/internal/storage/format/layout"
@@ -86,5 +88,22 @@ func TestMaxTimestampAfterBitRotInTheLastHeader(t *testing.T) {
 	must.Succeed(t, s.SetLastModified(modified))
 	if got, _, err := s.MaxTimestamp(seal.SizeBytes); got.Offset != largeIndexBatches-2 || err != nil {
 		t.Errorf("got %+v, %v, want the last good batch", got, err)
+	}
+}
+
+// Only the owner of a file may restore the time that recovery's rewrite has changed.
+func TestStatFollowsARewriteByAnotherUser(t *testing.T) {
+	d := storedSegment(t, 200)
+	d.inject = failing(faultfs.Chtimes, layout.Log, fs.ErrPermission)
+	s := Recovering{d.open()}
+	s.SetLimit(140)
+	old := time.UnixMilli(1000)
+	must.Succeed(t, d.Chtimes(s.LogName(), old))
+	s.SetStat(must.Value(d.Stat(s.LogName())))
+	must.Value(s.RecoverUnsynced(100, 140, noAction))
+	_, got, err := s.Stat()
+	must.Succeed(t, err)
+	if want := must.Value(d.Stat(s.LogName())).ModTime(); !got.Equal(want) || want.Equal(old) {
+		t.Errorf("the segment has the time %v, and its file %v", got, want)
 	}
 }

@@ -28,6 +28,7 @@ func (s Recovering) RecoverUnsynced(offset, limit int64, fn BatchFunc) (r Recove
 	if r, err = s.recoverWith(true, limit, &w, fn); err != nil || w.to == 0 {
 		return r, err
 	}
+	defer s.current.update(func(f *fileSet) { f.modifiedNs = 0 })
 	// Retention and key indexes use the modification time. In the last segment, a time that was set would make the
 	// next startup suspect a restored copy.
 	if err := w.flush(); err != nil || limit == 0 {
