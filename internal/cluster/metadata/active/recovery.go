@@ -58,7 +58,7 @@ type respondent struct {
 	activeSince time.Time
 }
 
-// RecoverPartitions runs one round of unclean recovery, and returns the number of leaders that it elected. Call it
+// RecoverPartitions runs one round of unclean recovery, and returns the number of its unclean elections. Call it
 // about ten times a second from one goroutine. It holds no lock while it waits for the brokers.
 func (c *Controller) RecoverPartitions(ctx context.Context) (elected int) {
 	r := &c.recovery
@@ -95,11 +95,15 @@ func (c *Controller) RecoverPartitions(ctx context.Context) (elected int) {
 		if p.Pending {
 			r.pendingSince[p.TopicPartition] = now.Add(-cmd.Waited[p.TopicPartition])
 		}
-		if p.Elected {
+		switch {
+		case p.Elected && p.Clean:
+			c.opts.Logger.Info("elected a leader that has every committed record", "partition", p.String(),
+				"leader", p.Best, "reason", p.Reason, "logs", p.DescribeLogs())
+		case p.Elected:
 			elected++
 			c.opts.Logger.Warn("elected a leader by unclean recovery", "partition", p.String(), "leader", p.Best,
 				"reason", p.Reason, "logs", p.DescribeLogs())
-		} else if len(waiting) < maxListedRecoveries {
+		case len(waiting) < maxListedRecoveries:
 			waiting = append(waiting, p)
 		}
 	}

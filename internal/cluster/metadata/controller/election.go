@@ -34,25 +34,34 @@ func (c *partitionChange) isAvailable(broker int32) bool {
 	return ok && b != nil && (b.CanServe(dir) || slices.Contains(c.d.returnedDirs, dir))
 }
 
-// chooseLeader returns the new leader, or NoLeader if no replica qualifies, and whether the election is unclean.
-func (c *partitionChange) chooseLeader() (broker int32, unclean bool) {
+// cleanLeader returns the best eligible broker, or NoLeader.
+func (c *partitionChange) cleanLeader() int32 {
 	replicas := c.replicas()
 	if c.election == electPreferred && len(replicas) > 0 && c.eligible(replicas[0]) {
-		return replicas[0], false
+		return replicas[0]
 	}
-	if c.eligible(c.partition.Leader) {
-		return c.partition.Leader, false
+	if last := c.lastLeader(); c.eligible(last) {
+		return last
 	}
 	for _, avoided := range []bool{false, true} { // avoided leaders come last
 		for _, b := range replicas {
 			if slices.Contains(c.d.AvoidedLeaders, b) == avoided && c.eligible(b) {
-				return b, false
+				return b
 			}
 		}
 	}
+	return metadata.NoLeader
+}
+
+// chooseLeader returns the new leader, or NoLeader if no replica qualifies, and whether the election is unclean.
+func (c *partitionChange) chooseLeader() (broker int32, unclean bool) {
+	clean := c.cleanLeader()
+	deferred := c.defersToLastLeader(clean)
 	switch {
+	case clean != metadata.NoLeader && !deferred:
+		return clean, false
 	case c.bestLog != nil:
-		return *c.bestLog, true
+		return *c.bestLog, !deferred
 	case c.d.comparesLogs(c.partition): // the partition waits for RecoverPartitions
 		return metadata.NoLeader, false
 	}
@@ -76,18 +85,19 @@ func (c *partitionChange) leaderWithoutLogs() (broker int32, unclean bool) {
 	return metadata.NoLeader, false
 }
 
-// elect writes the new leader to the record, if it changes. A leader from the ELR or from an unclean election becomes
-// the only member of the ISR.
+// elect writes the new leader to the record, if it changes. A leader from outside the ISR, or from an unclean election,
+// becomes the only member of the ISR.
 func (c *partitionChange) elect() {
 	leader, unclean := c.chooseLeader()
 	if leader == c.partition.Leader {
 		return
 	}
-	if slices.Contains(c.elr, leader) {
+	if leader != metadata.NoLeader && !slices.Contains(c.isr, leader) {
 		c.isr = []int32{leader}
 		c.elr = lists.Without(c.elr, c.isr)
 	}
 	c.record.Leader = leader
+	c.electedUncleanly = unclean
 	if unclean {
 		c.record.ISR = []int32{leader}
 		if c.partition.LeaderRecoveryState != metadata.LeaderRecovering {

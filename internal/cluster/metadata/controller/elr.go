@@ -29,10 +29,9 @@ func (c *partitionChange) computeELR() {
 	c.elr = lists.Without(lists.Without(all, c.isr), c.uncleanlyStopped)
 }
 
-// setELR writes the ELR to the record. It must run before change sets the record's ISR, because it recognizes an
-// unclean election by that field.
+// setELR writes the ELR to the record.
 func (c *partitionChange) setELR() {
-	if c.record.ISR != nil || !c.d.elrEnabled() { // an unclean election, or ELR is disabled
+	if c.electedUncleanly || !c.d.elrEnabled() {
 		c.elr = nil
 	}
 	if !slices.Equal(c.elr, c.partition.ELR) {
@@ -74,7 +73,7 @@ func (c *partitionChange) setLastKnownELR() {
 	case leader == metadata.NoLeader && !leaderless(p): // this change takes the leader away
 		known = append([]int32{p.Leader}, lists.Without(stopped, []int32{p.Leader})...)
 	case leader == metadata.NoLeader: // it was leaderless before, so the order stays
-	case c.bestLog != nil, len(c.isr) >= minISR, len(stopped) == 0:
+	case c.electedUncleanly, len(c.isr) >= minISR, len(stopped) == 0:
 		known = nil
 	default:
 		known = append([]int32{leader}, stopped...)

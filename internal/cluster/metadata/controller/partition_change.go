@@ -28,11 +28,12 @@ type partitionChange struct {
 	assignment *assignment
 	// recovered means that the leader has recovered from an unclean election.
 	recovered bool
-	// bestLog, if not nil, is the replica that unclean recovery has chosen.
+	// bestLog, if not nil, is the replica that RecoverPartitions or an unclean election has chosen by its log.
 	bestLog *int32
 
-	elr    []int32                         // the new eligible leader replicas
-	record *metadata.PartitionChangeRecord // the record being built; its nil lists mean no change
+	electedUncleanly bool
+	elr              []int32                         // the new eligible leader replicas
+	record           *metadata.PartitionChangeRecord // the record being built; its nil lists mean no change
 }
 
 // change adds the record for c and returns it. It returns nil if nothing changes.

@@ -37,6 +37,7 @@ type Recovery struct {
 	Elected bool         `json:"Elected"`
 	Reason  string       `json:"Reason"` // why Best was or was not elected
 	Pending bool         `json:"-"`      // the election waits only for the timeout
+	Clean   bool         `json:"-"`      // Best has every committed record, so this is no unclean recovery after all
 }
 
 // NeedsOperator reports whether a log could be elected, but only on request, because a missing replica may have more.
@@ -73,7 +74,8 @@ func (c RecoverPartitions) decide(d *decider) (any, error) {
 			if !needsRecovery(d.Image, p) {
 				continue
 			}
-			change := partitionChange{d: d, topic: t, id: id, partition: p, acceptable: d.isActive, isr: p.ISR}
+			change := partitionChange{d: d, topic: t, id: id, partition: p, acceptable: d.isActive, isr: p.ISR,
+				elr: p.ELR}
 			if d.NoUncleanRecovery { // the partition may have been waiting since before the setting changed
 				if len(d.records) < maxElections {
 					d.change(change)
@@ -81,9 +83,7 @@ func (c RecoverPartitions) decide(d *decider) (any, error) {
 				continue
 			}
 			name := kafka.TopicPartition{Topic: t.Name, Partition: id}
-			in := change.recoveryInput(c.Brokers)
-			in.timedOut = c.Waited[name].Milliseconds() >= d.RecoveryTimeoutMs
-			r := in.decide()
+			r := change.compareLogs(c.Brokers, c.Waited[name].Milliseconds() >= d.RecoveryTimeoutMs)
 			r.TopicPartition = name
 			if r.Elected && len(d.records) >= maxElections {
 				r.Elected = false
@@ -151,6 +151,16 @@ func awaitedReplicas(image *metadata.Image, p *metadata.Partition) []int32 {
 // has lost its leader and that one is known.
 func lastInSync(p *metadata.Partition) []int32 { return slices.Concat(p.ISR, p.LastKnownELR, p.ELR) }
 
+// compareLogs chooses a leader from the reported logs, and determines whether to elect it without an operator.
+func (c *partitionChange) compareLogs(brokers map[int32]BrokerLogs, timedOut bool) Recovery {
+	in := c.recoveryInput(brokers)
+	in.timedOut = timedOut
+	if eligible := c.cleanLeader(); c.defersToLastLeader(eligible) {
+		return in.decideAgainst(c.lastLeader(), eligible)
+	}
+	return in.decide()
+}
+
 // recoveryInput collects what is known about the partition's replicas. It ignores a log that may have changed since it
 // was reported, because its broker has restarted or the partition has had a leader.
 func (c *partitionChange) recoveryInput(brokers map[int32]BrokerLogs) recoveryInput {
@@ -182,12 +192,11 @@ func (c *partitionChange) recoveryInput(brokers map[int32]BrokerLogs) recoveryIn
 	return in
 }
 
-// recoverWith makes a broker the winner of the unclean election. If its log is marked as lost, the next change would
+// recoverWith makes the result of compareLogs the new leader. If its log is marked as lost, the next change would
 // depose it again, so its directory becomes unassigned until the broker reports the real one.
 func (c *partitionChange) recoverWith(broker int32) {
 	p := c.partition
 	c.bestLog = &broker
-	c.elr = p.ELR
 	if _, unclean := c.chooseLeader(); unclean && !c.isAvailable(broker) {
 		c.directories = slices.Clone(p.Directories)
 		c.directories[slices.Index(p.Replicas, broker)] = kafka.DirUnassigned
