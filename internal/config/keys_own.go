@@ -96,9 +96,10 @@ var ownKeys = []Definition{
 		"Time in ms after which a verified segment is checked again, to detect bit rot; 0 turns this off."),
 	key(uncleanRecoveryKey, Boolean, "true", nil, Medium,
 		"Whether a controller compares the logs after all in-sync replicas have crashed; false selects Kafka's rule, "+
-			"which elects the last leader when it returns, even if it has lost records."),
+			"which elects a member of the ELR at once, or else the last leader, even if it has lost records."),
 	key(recoveryTimeoutKey, Long, "5000", atLeast(0), Medium,
-		"Time in ms that a controller waits for missing replicas before it elects the best log that has reported."),
+		"Time in ms that a controller waits for missing replicas before it elects the best log that has reported, or "+
+			"for the last leader before it elects another member of the ELR."),
 	key(withoutGuardsKey, List, "", anyList, Medium,
 		"Keys with unsupported security settings, such as a Java class of your own. The broker starts without such a "+
 			"protection only if its key is listed here."),

@@ -120,6 +120,15 @@ func TestEligibleReplicaReplacesTheLastLeader(t *testing.T) {
 			wantLeaderNow(t, c, a.successor.ID)
 			a.wantEnd(20)
 		},
+		"min.insync.replicas changes during the wait": func(t *testing.T, c *cluster.Cluster) {
+			a := newAloneInISR(t, c, 1, 2)
+			a.leader.Stop(t)
+			a.successor.Start(t)
+			must.Succeed(t, cluster.RequestConfig(t.Context(), a.successor.Conn, "t", "min.insync.replicas", "1"))
+			time.Sleep(time.Second)
+			wantLeaderNow(t, c, a.successor.ID)
+			a.wantEnd(10)
+		},
 		"it has a new disk": func(t *testing.T, c *cluster.Cluster) {
 			a := newAloneInISR(t, c, 1, 2)
 			a.leader.Kill(t)
@@ -130,5 +139,37 @@ func TestEligibleReplicaReplacesTheLastLeader(t *testing.T) {
 			wantLeaderNow(t, c, a.successor.ID)
 			a.wantEnd(10)
 		},
+	})
+}
+
+// The copy ends in a later leader epoch, but its tail was replaced by records that were then committed.
+func TestLastLeaderRestoredWithADivergentTail(t *testing.T) {
+	options := cluster.Options{Brokers: cluster.AllGo, Measured: true, Proxied: true}
+	runAndVerify(t, options, func(t *testing.T, c *cluster.Cluster) {
+		a := newAloneInISR(t, c, 2)
+		a.successor.Start(t)
+		c.WaitInSync(t, "t")
+		c.MakeLeader(t, "t", a.successor)
+		c.BlockReplication(a.leader, a.successor)
+		c.BlockReplication(a.successor, a.leader)
+		time.Sleep(time.Second)
+		for range 5 {
+			must.Succeed(t, a.client.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
+		}
+		c.MakeLeader(t, "t", a.leader)
+		time.Sleep(300 * time.Millisecond)
+		a.write(2)
+		restore := a.leader.BackUp(t, a.leader.Dir()+"/t-0")
+		c.MakeLeader(t, "t", a.successor)
+		time.Sleep(300 * time.Millisecond)
+		c.Heal()
+		time.Sleep(3 * time.Second)
+		c.MakeLeader(t, "t", a.leader)
+		time.Sleep(time.Second)
+		a.successor.Stop(t)
+		a.leader.Kill(t)
+		restore()
+		returnsFirst(a)
+		a.wantEnd(15)
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -97,8 +98,7 @@ func (c *Controller) RecoverPartitions(ctx context.Context) (elected int) {
 		}
 		switch {
 		case p.Elected && p.Clean:
-			c.opts.Logger.Info("elected a leader that has every committed record", "partition", p.String(),
-				"leader", p.Best, "reason", p.Reason, "logs", p.DescribeLogs())
+			c.logCleanElection(ctx, p)
 		case p.Elected:
 			elected++
 			c.opts.Logger.Warn("elected a leader by unclean recovery", "partition", p.String(), "leader", p.Best,
@@ -109,6 +109,17 @@ func (c *Controller) RecoverPartitions(ctx context.Context) (elected int) {
 	}
 	c.setWaiting(s.image, waiting)
 	return elected
+}
+
+func (c *Controller) logCleanElection(ctx context.Context, r controller.Recovery) {
+	level := slog.LevelInfo
+	message := "elected a leader after comparing the logs"
+	if len(r.Missing) > 0 {
+		level = slog.LevelWarn
+		message = "elected an eligible leader replica without the last leader, which can lose records written with acks=1"
+	}
+	c.opts.Logger.Log(ctx, level, message, "partition", r.String(), "leader", r.Best, "reason", r.Reason,
+		"logs", r.DescribeLogs())
 }
 
 func (r *recovery) waited(now time.Time) map[kafka.TopicPartition]time.Duration {

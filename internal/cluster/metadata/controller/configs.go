@@ -121,7 +121,9 @@ func (d *decider) alterAll(resources []metadata.ConfigResource, validateOnly, di
 		}
 		res.Resources = append(res.Resources, out)
 	}
-	d.records = append(d.records, d.clearELRAsNeeded(d.records)...)
+	clearELRs := d.clearELRAsNeeded(d.records)
+	d.electBeforeClearELR(clearELRs)
+	d.records = append(d.records, clearELRs...)
 	d.dryRun = validateOnly
 	return res, nil
 }

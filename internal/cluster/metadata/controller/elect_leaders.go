@@ -69,8 +69,8 @@ func (d *decider) electLeader(topic string, id int32, kind electionKind, brokers
 	case !needsElection(p, kind):
 		return reject(ErrElectionNotNeeded, "Leader election not needed for topic partition.")
 	}
-	c := partitionChange{d: d, topic: t, id: id, partition: p, acceptable: d.isActive, isr: p.ISR, elr: p.ELR,
-		election: kind}
+	c := d.newElection(t, id, p)
+	c.election = kind
 	if kind == electUnclean && d.comparesLogs(p) {
 		if best := c.compareLogs(brokers, false).Best; best != metadata.NoLeader {
 			c.recoverWith(best)

@@ -31,7 +31,7 @@ func (c *partitionChange) defersToLastLeader(candidate int32) bool {
 }
 
 // decideAgainst chooses between the last leader and an available member of the ELR. The last leader may have lost
-// records in a crash, so it wins only if its log proves to be intact and longer.
+// records in a crash, or may have been restored from a copy, so it wins only if no committed record can be lost.
 func (in recoveryInput) decideAgainst(lastLeader, eligible int32) Recovery {
 	r := Recovery{Logs: in.logs, Best: eligible, Clean: true, Elected: true}
 	last := in.logOf(lastLeader)
@@ -39,22 +39,48 @@ func (in recoveryInput) decideAgainst(lastLeader, eligible int32) Recovery {
 	if last == nil {
 		r.Missing = []int32{lastLeader}
 	}
-	switch {
-	case last != nil && last.Incomplete:
-		r.Reason = "the last leader has lost records"
-	case last != nil && other != nil && last.endsAfter(*other):
+	switch compared := last != nil && other != nil; {
+	case slices.Contains(in.offline, lastLeader), last != nil && last.Incomplete:
+		r.Reason = "the last leader's log is offline or incomplete"
+	case compared && !last.endsAfter(*other):
+		r.Reason = "the last leader has no later records"
+	case compared && (last.EndOffset < other.HighWatermark || last.divergesUncommitted(*other)):
+		r.Reason = "the last leader may lack committed records"
+	case compared:
 		r.Best = lastLeader
-		r.Reason = "the last leader has more records than the eligible leader replica"
-	case last != nil && other != nil:
-		r.Reason = "the last leader has no more records than the eligible leader replica"
+		r.Reason = "the last leader has later records than the eligible leader replica"
 	case in.uncleanAllowed && !in.expectsMore:
 		r.Reason = "unclean.leader.election.enable is set"
 	case in.timedOut:
-		r.Reason = "the logs were not reported in time"
+		r.Reason = "the last leader's log could not be compared in time"
 	default:
 		r.Elected = false
 		r.Pending = true
-		r.Reason = "the last leader may be about to return"
+		r.Reason = "the last leader may still report its log within tidemark.unclean.recovery.timeout.ms"
 	}
 	return r
+}
+
+// electBeforeClearELR ends the wait for the last leader in the topics whose ELR the given records clear. Afterwards,
+// those partitions would have no replica left that can be elected cleanly.
+func (d *decider) electBeforeClearELR(clearELRs []metadata.Record) {
+	cleared := map[string]bool{}
+	for _, r := range clearELRs {
+		cleared[r.Body.(*metadata.ClearELRRecord).TopicName] = true
+	}
+	if len(cleared) == 0 {
+		return
+	}
+	for t := range d.Image.Topics() {
+		if !cleared[t.Name] && !cleared[""] { // an empty name stands for all topics
+			continue
+		}
+		for id, p := range t.Partitions() {
+			c := d.newElection(t, id, p)
+			if eligible := c.cleanLeader(); c.defersToLastLeader(eligible) {
+				c.recoverWith(eligible)
+				d.change(c)
+			}
+		}
+	}
 }

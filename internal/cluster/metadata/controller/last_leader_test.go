@@ -13,7 +13,11 @@ import (
 func TestLastLeaderOrEligibleReplica(t *testing.T) {
 	type input = recoveryInput
 	away := func(in *input) { in.logs = in.logs[:2] }
-	silent := func(in *input) { in.logs = in.logs[2:] }
+	silent := func(in *input) { in.logs, in.expectsMore = in.logs[2:], true }
+	belowHighWatermark := func(in *input) {
+		in.logs[1].HighWatermark = 20
+		in.logs[2] = ReplicaLog{Broker: 3, Epochs: []EpochStart{{4, 0}, {5, 10}}, EndOffset: 15, HighWatermark: 15}
+	}
 	for name, c := range map[string]struct {
 		change func(*input)
 		leader int32
@@ -24,10 +28,14 @@ func TestLastLeaderOrEligibleReplica(t *testing.T) {
 		"shorter":                  {func(in *input) { in.logs[2].EndOffset = 19 }, 2, false},
 		"longer in an older epoch": {func(in *input) { in.logs[2].Epochs = []EpochStart{{3, 0}} }, 2, false},
 		"longer with a hole":       {func(in *input) { in.logs[2].Incomplete = true }, 2, false},
+		"later epoch":              {func(in *input) { in.logs[2].Epochs = []EpochStart{{4, 0}, {5, 20}} }, 3, false},
+		"uncommitted divergence":   {func(in *input) { in.logs[2].Epochs = []EpochStart{{4, 0}, {5, 19}} }, 2, false},
+		"below the high watermark": {belowHighWatermark, 2, false},
+		"offline":                  {func(in *input) { away(in); in.offline = []int32{3} }, 2, false},
 		"away":                     {away, 2, true},
 		"away, unclean allowed":    {func(in *input) { away(in); in.uncleanAllowed = true }, 2, false},
 		"the other is silent":      {silent, 2, true},
-		"silent, unclean allowed":  {func(in *input) { silent(in); in.uncleanAllowed, in.expectsMore = true, true }, 2, true},
+		"silent, unclean allowed":  {func(in *input) { silent(in); in.uncleanAllowed = true }, 2, true},
 	} {
 		in := input{logs: []ReplicaLog{syncedLog(1, 25), syncedLog(2, 20), syncedLog(3, 30)}}
 		c.change(&in)
@@ -64,6 +72,7 @@ func TestElectionWaitsForTheLastLeader(t *testing.T) {
 		"it now runs Kafka":    {func(k *cluster) { k.tidemark = false; k.addBroker(3) }, 2, nil},
 		"a periodic election":  {func(k *cluster) { k.do(ReviewLeaders{}) }, none, []int32{2, 3}},
 		"an operator's choice": {func(k *cluster) { k.do(ElectLeaders{Type: 1, All: true}) }, 2, []int32{3}},
+		"a new minimum ISR":    {func(k *cluster) { k.setMinISR("1") }, 2, nil},
 		"recovery is disabled": {func(k *cluster) { k.c.o.NoUncleanRecovery = true; compare(k, 0) }, 2, []int32{3}},
 	} {
 		k := newCluster(t)

@@ -28,12 +28,17 @@ type partitionChange struct {
 	assignment *assignment
 	// recovered means that the leader has recovered from an unclean election.
 	recovered bool
-	// bestLog, if not nil, is the replica that RecoverPartitions or an unclean election has chosen by its log.
+	// bestLog, if not nil, is the replica that wins if the election would otherwise wait for the replicas' logs.
 	bestLog *int32
 
 	electedUncleanly bool
 	elr              []int32                         // the new eligible leader replicas
 	record           *metadata.PartitionChangeRecord // the record being built; its nil lists mean no change
+}
+
+// newElection returns a change that proposes no new ISR, and can elect any active broker.
+func (d *decider) newElection(t *metadata.Topic, id int32, p *metadata.Partition) partitionChange {
+	return partitionChange{d: d, topic: t, id: id, partition: p, acceptable: d.isActive, isr: p.ISR, elr: p.ELR}
 }
 
 // change adds the record for c and returns it. It returns nil if nothing changes.

@@ -33,11 +33,11 @@ type Recovery struct {
 	kafka.TopicPartition
 	Logs    []ReplicaLog `json:"Logs"`
 	Missing []int32      `json:"Missing"` // replicas that cannot lead now, and may have records that Best lacks
-	Best    int32        `json:"Best"`    // the replica that an unclean election chooses, or NoLeader
+	Best    int32        `json:"Best"`    // the replica that an election would choose now, or NoLeader
 	Elected bool         `json:"Elected"`
 	Reason  string       `json:"Reason"` // why Best was or was not elected
 	Pending bool         `json:"-"`      // the election waits only for the timeout
-	Clean   bool         `json:"-"`      // Best has every committed record, so this is no unclean recovery after all
+	Clean   bool         `json:"-"`      // Best has every committed record, so its election is clean
 }
 
 // NeedsOperator reports whether a log could be elected, but only on request, because a missing replica may have more.
@@ -74,8 +74,7 @@ func (c RecoverPartitions) decide(d *decider) (any, error) {
 			if !needsRecovery(d.Image, p) {
 				continue
 			}
-			change := partitionChange{d: d, topic: t, id: id, partition: p, acceptable: d.isActive, isr: p.ISR,
-				elr: p.ELR}
+			change := d.newElection(t, id, p)
 			if d.NoUncleanRecovery { // the partition may have been waiting since before the setting changed
 				if len(d.records) < maxElections {
 					d.change(change)
@@ -174,6 +173,8 @@ func (c *partitionChange) recoveryInput(brokers map[int32]BrokerLogs) recoveryIn
 		}
 		if c.isAvailable(id) {
 			in.electable = append(in.electable, id)
+		} else {
+			in.offline = append(in.offline, id)
 		}
 		b := brokers[id]
 		reported := b.Logs[kafka.TopicIDPartition{TopicID: c.topic.ID, Partition: c.id}]
@@ -192,7 +193,7 @@ func (c *partitionChange) recoveryInput(brokers map[int32]BrokerLogs) recoveryIn
 	return in
 }
 
-// recoverWith makes the result of compareLogs the new leader. If its log is marked as lost, the next change would
+// recoverWith ends the wait for the logs in favor of a broker. If its log is marked as lost, the next change would
 // depose it again, so its directory becomes unassigned until the broker reports the real one.
 func (c *partitionChange) recoverWith(broker int32) {
 	p := c.partition
